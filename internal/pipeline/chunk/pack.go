@@ -17,6 +17,7 @@ type packer struct {
 	repeatBudget int              // remaining budget for repeated bytes
 	paths        [][]string       // heading path of each section; 0 is before any heading
 	levels       []int            // levels of the current path
+	last         lead             // of the last table
 	chunks       []pipeline.Chunk
 }
 
@@ -61,7 +62,7 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 		size += u.cost
 		body = true
 	}
-	if first := p.units[fresh]; size > 0 && size+first.cost > p.maxPlain {
+	if first := p.units[fresh]; size > 0 && size+first.cost+p.heads[p.units[start].head].cost > p.maxPlain {
 		start, size, body = fresh, 0, false
 	}
 	room := p.maxPlain - p.heads[p.units[start].head].cost
@@ -84,7 +85,7 @@ func (p *packer) startsPage(i int) bool { return p.units[i].page != p.units[i-1]
 // whole, may exceed the usual limit, but only headings may precede it then.
 func (p *packer) limit(u unit, room int, body bool) int {
 	if !body && u.cost > p.maxPlain {
-		return p.maxBlock
+		return p.maxBlock - (p.maxPlain - room)
 	}
 	return room
 }

@@ -24,8 +24,12 @@ func Split(doc *pipeline.Parsed, opt Options) ([]pipeline.Chunk, error) {
 		return nil, err
 	}
 	p := newPacker(doc, opt.withDefaults())
-	for _, b := range blocks {
-		p.addBlock(b)
+	for i, b := range blocks {
+		if b.Kind == pipeline.BlockTable {
+			p.addWithLead(b, p.leadOf(blocks, i))
+		} else {
+			p.addBlock(b)
+		}
 	}
 	p.pack()
 	return p.chunks, nil
@@ -108,15 +112,12 @@ func (p *packer) addBlock(b pipeline.Block) {
 		p.openSection(b)
 	}
 	switch b.Kind {
-	case pipeline.BlockTable, pipeline.BlockCode:
-		switch {
-		case size <= p.maxBlock:
+	case pipeline.BlockCode:
+		if size <= p.maxBlock {
 			p.addUnit(b, whole, size, false)
-		case b.Kind == pipeline.BlockCode:
-			p.addCode(b)
-		default:
-			p.addTable(b)
+			return
 		}
+		p.addCode(b)
 	case pipeline.BlockHeading:
 		p.addSpans(b, []span{whole}, false)
 	case pipeline.BlockListItem:

@@ -36,7 +36,7 @@ func (p *packer) chargeRepeat(size int) bool {
 
 // addTable adds a table that does not fit whole: the header with the first row, then row by row. A
 // header larger than half a chunk becomes its own chunk and is repeated before each row.
-func (p *packer) addTable(b pipeline.Block) {
+func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 	text := p.doc.Text
 	header := trim(text, span{b.Start, max(b.Start, b.Header)})
 	names := lines(text, header, nil)
@@ -44,15 +44,17 @@ func (p *packer) addTable(b pipeline.Block) {
 		header, names = span{b.Start, b.Start}, nil
 	}
 	rows := lines(text, span{header.end, b.End}, nil)
-	id := 0
+	id := leadID
 	if len(names) > 0 {
-		id = len(p.heads)
-		again := text[header.start:header.end] + "\n"
-		p.heads = append(p.heads, repeatedHeader{text: again, cost: cost(again)})
+		id = p.addHead(lead, b.Start, text[header.start:header.end]+"\n")
 	}
-	large := p.heads[id].cost > p.maxPlain/2
+	large := p.heads[id].cost-p.heads[leadID].cost > p.maxPlain/2
+	first := len(p.units)
 	if large || len(rows) == 0 {
 		p.addSpans(b, names, false)
+		if first < len(p.units) && p.units[first].cost+p.heads[leadID].cost <= p.maxPlain {
+			p.units[first].head = leadID
+		}
 	} else {
 		rows[0].start = header.start
 	}
@@ -61,7 +63,7 @@ func (p *packer) addTable(b pipeline.Block) {
 	for i, row := range rows {
 		size, again := cost(text[row.start:row.end]), id
 		if i == 0 && !large {
-			again = 0 // the chunk contains the original header
+			again = leadID // the chunk contains the original header
 		}
 		if p.heads[again].cost+size > p.maxBlock {
 			w.add(row)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"image"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,7 +74,7 @@ func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Rec
 	}
 	out := make([]parse.Recognized, len(pages))
 	for i, p := range pages {
-		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.lowConfidence()}
+		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.lowConfidence(), Words: p.words}
 	}
 	return out, nil
 }
@@ -127,6 +128,8 @@ func unavailable(cause error, message string) error {
 // page is Tesseract's result for one page.
 type page struct {
 	text         []byte
+	words        []parse.Word
+	lines        int
 	sure, unsure int // bytes of high- and low-confidence words
 }
 
@@ -135,8 +138,8 @@ func (p page) lowConfidence() bool { return p.unsure*3 > p.sure }
 // pagesOf reads tesseract's table: a row for each page, block, paragraph, line and word.
 func pagesOf(table string, most int) []page {
 	const (
-		level, number, confidence, text = 0, 1, 10, 11 // columns
-		sureFrom                        = 60           // per cent
+		level, number, left, confidence, text = 0, 1, 6, 10, 11 // columns
+		sureFrom                              = 60              // per cent
 	)
 	var pages []page
 	for row := range strings.Lines(table) {
@@ -154,9 +157,10 @@ func pagesOf(table string, most int) []page {
 		p, word := &pages[n-1], strings.TrimSpace(f[text])
 		switch {
 		case f[level] == "3" || f[level] == "4": // so a paragraph opens with an empty line
-			p.text = append(p.text, '\n')
+			p.text, p.lines = append(p.text, '\n'), p.lines+1
 		case f[level] == "5" && word != "":
 			p.add(word)
+			p.words = append(p.words, parse.Word{Text: word, Box: boxOf(f[left:confidence]), Line: p.lines})
 			if c, err := strconv.ParseFloat(f[confidence], 64); err == nil && c >= sureFrom {
 				p.sure += len(word)
 			} else {
@@ -165,6 +169,15 @@ func pagesOf(table string, most int) []page {
 		}
 	}
 	return pages
+}
+
+// boxOf reads the columns left, top, width and height.
+func boxOf(columns []string) image.Rectangle {
+	var n [4]int
+	for i := range n {
+		n[i], _ = strconv.Atoi(columns[i]) // 0 if it is no number
+	}
+	return image.Rect(n[0], n[1], n[0]+n[2], n[1]+n[3])
 }
 
 // add appends a word. Chinese and Japanese have no spaces between theirs.

@@ -17,6 +17,8 @@ type (
 	Picture = core.Picture
 	// Recognized is what a Recognizer found on one page.
 	Recognized = core.Recognized
+	// Word is a recognized word with its position.
+	Word = core.Word
 )
 
 // Reasons of failures, which package core explains.

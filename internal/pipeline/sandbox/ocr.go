@@ -3,6 +3,7 @@ package sandbox
 import (
 	"bufio"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,6 +56,9 @@ type recognition struct {
 	until  time.Time
 	pages  int // asked for
 	more   grace
+
+	done        transcripts // of this attempt and earlier ones
+	interrupted bool        // by a failure that is retried
 }
 
 // drawTime is what a worker gets for each picture that it has drawn.
@@ -80,17 +84,27 @@ func (r *recognition) reply(ctx context.Context, pages int) (failed, broken erro
 		r.cfg.Logger.Debug("OCR failed on an image", "err", err)
 		reply.Error = toErrorFrame(err)
 	case err != nil:
+		r.interrupted = true
 		return err, err
 	}
 	return nil, writeJSON(r.worker.stdin, reply)
 }
 
 func (r *recognition) recognize(job context.Context, p parse.Picture) ([]parse.Recognized, error) {
+	key := sha256.Sum256(p.Data)
+	if pages, ok := r.done.pages[key]; ok {
+		r.more.pause(drawTime, r.cfg.OCRTime)()
+		return pages, nil
+	}
 	if time.Now().Before(r.until) {
 		ctx, cancel := context.WithDeadline(job, r.until)
 		defer cancel()
 		defer r.more.pause(drawTime, r.cfg.OCRTime)()
-		if pages, err := r.ocr.Recognize(ctx, p); err == nil || ctx.Err() == nil {
+		pages, err := r.ocr.Recognize(ctx, p)
+		if err == nil {
+			r.done.add(key, pages)
+		}
+		if err == nil || ctx.Err() == nil {
 			return pages, err
 		}
 	}

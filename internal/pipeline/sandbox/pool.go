@@ -26,6 +26,7 @@ type Pool struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	jobIDs  atomic.Uint64
+	resume  resumable
 
 	mu     sync.Mutex
 	idle   []*process // the last used is at the end, and used next
@@ -117,6 +118,7 @@ func (p *Pool) enter() error {
 // Close stops all workers, also busy ones, whose jobs fail with ErrClosed. It
 // is idempotent.
 func (p *Pool) Close() error {
+	defer p.resume.clear()
 	p.mu.Lock()
 	first := !p.closed
 	p.closed = true
@@ -178,7 +180,9 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request) (answer, verdict) {
 	pictures := &recognition{ocr: r.OCR, worker: w, cfg: p.cfg, until: time.Now().Add(p.cfg.OCRTime)}
 	var asked func(int) (error, error)
+	source := sourceKey{r.Tenant, r.Name, r.Size}
 	if job.OCR {
+		pictures.done = p.resume.take(source)
 		asked = func(pages int) (error, error) { return pictures.reply(ctx, pages) }
 	}
 	stop, judged := make(chan struct{}), make(chan verdict, 1)
@@ -188,6 +192,9 @@ func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request)
 	v := <-judged
 	if v == verdictNone && a.broken != nil && ctx.Err() != nil {
 		v = verdictCancelled // recognition has seen it before the watchdog
+	}
+	if pictures.interrupted {
+		p.resume.keep(source, pictures.done)
 	}
 	if pictures.pages > 0 {
 		w.jobs = max(w.jobs, p.cfg.MaxJobs) // the processor time of its life allows for one such job

@@ -1,6 +1,9 @@
 package core
 
-import "context"
+import (
+	"context"
+	"image"
+)
 
 // Recognizer reads the text of pictures (OCR).
 type Recognizer interface {
@@ -19,7 +22,15 @@ type Picture struct {
 // Recognized is the text of one page: lines, and empty ones between paragraphs.
 type Recognized struct {
 	Text     string `json:"text"`
-	Doubtful bool   `json:"doubtful"` // much of it may be wrong
+	Doubtful bool   `json:"doubtful"`        // much of it may be wrong
+	Words    []Word `json:"words,omitempty"` // the same text with positions, if these are known
+}
+
+// Word is a recognized word and its bounds, in pixels from the top left corner.
+type Word struct {
+	Text string          `json:"text"`
+	Box  image.Rectangle `json:"box"`
+	Line int             `json:"line"` // counts up through the page
 }
 
 // OCRTimeUsedUp is the reason of a [Recognizer] that has no more time for this source. No parse fails with it.

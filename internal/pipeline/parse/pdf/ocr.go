@@ -3,6 +3,7 @@ package pdf
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,7 +21,7 @@ type scans struct {
 }
 
 // read gives the lines of count pages from first on; none, if they are left out.
-func (s *scans) read(first, count int, picture func() ([]byte, error)) ([][]pdfLine, error) {
+func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLine, error) {
 	numbers := make([]int, count)
 	for i := range numbers {
 		numbers[i] = first + i
@@ -29,17 +30,17 @@ func (s *scans) read(first, count int, picture func() ([]byte, error)) ([][]pdfL
 		s.late = append(s.late, numbers...)
 		return nil, nil
 	}
-	data, err := picture()
+	drawn, err := picture()
 	if err != nil {
 		return nil, err
 	}
-	texts, err := s.job.In.OCR.Recognize(s.job.Ctx, core.Picture{Data: data, Pages: count})
+	texts, err := s.job.In.OCR.Recognize(s.job.Ctx, core.Picture{Data: drawn.data, Pages: count})
 	if err != nil {
 		return nil, s.leaveOut(numbers, err)
 	}
 	pages := make([][]pdfLine, min(len(texts), count))
 	for i := range pages {
-		pages[i] = recognizedLines(texts[i].Text)
+		pages[i] = recognizedLines(texts[i], drawn.rules)
 		switch {
 		case len(pages[i]) == 0:
 			s.empty = append(s.empty, first+i)
@@ -51,6 +52,21 @@ func (s *scans) read(first, count int, picture func() ([]byte, error)) ([][]pdfL
 	}
 	s.failed = append(s.failed, numbers[len(pages):]...)
 	return pages, nil
+}
+
+// readBeside gives the lines of a picture beside text. Most are photos, in which OCR finds nothing
+// or nonsense, so neither is reported.
+func (s *scans) readBeside(number int, picture func() (scan, error)) ([]pdfLine, error) {
+	done, doubtful, empty := len(s.done), len(s.doubtful), len(s.empty)
+	pages, err := s.read(number, 1, picture)
+	if err != nil || len(pages) == 0 {
+		return nil, err
+	}
+	if len(s.doubtful) > doubtful {
+		pages[0], s.done = nil, s.done[:done]
+	}
+	s.doubtful, s.empty = s.doubtful[:doubtful], s.empty[:empty]
+	return pages[0], nil
 }
 
 // leaveOut notes pages that were not recognised, or returns what fails the source.
@@ -70,18 +86,6 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 		s.cause = err
 	}
 	return nil
-}
-
-func recognizedLines(text string) []pdfLine {
-	var lines []pdfLine
-	apart := true
-	for line := range strings.Lines(text) {
-		if line = core.Collapse(line); line != "" {
-			lines = append(lines, pdfLine{text: line, apart: apart})
-		}
-		apart = line == ""
-	}
-	return lines
 }
 
 // tell says which pages were recognised, and which were not.
@@ -106,7 +110,7 @@ func (s *scans) tell(out *pipeline.Parsed) {
 
 // pageNumbers writes ascending numbers as "page 3" or "pages 1-4, 7".
 func pageNumbers(pages []int) string {
-	if len(pages) == 1 {
+	if pages = slices.Compact(slices.Clone(pages)); len(pages) == 1 {
 		return "page " + strconv.Itoa(pages[0])
 	}
 	const most = 30

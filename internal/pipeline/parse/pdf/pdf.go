@@ -86,7 +86,7 @@ type pdfDoc struct {
 	scans  scans
 
 	// Numbers of the pages whose text is missing, by the cause.
-	damaged, pictures, mostlyPictures, drawings, garbled, crowded []int
+	damaged, pictures, mostlyPictures, unreadPictures, drawings, garbled, crowded []int
 }
 
 // open opens the document. pdfium copies a source that it is given as bytes, and is faster with it.
@@ -153,7 +153,7 @@ func (d *pdfDoc) readPages() error {
 			}
 		}
 		for _, l := range lines {
-			total, parts = total+len(l.text), parts+1+len(l.cells)
+			total, parts = total+len(l.text), parts+1+len(l.cells)+l.table.cells()
 		}
 		if total > d.job.Limits.TextBytes || parts > maxPDFParts {
 			return core.TextTooLarge(d.job.Limits)
@@ -203,6 +203,7 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 	say(d.damaged, "%s could not be read", "")
 	say(d.pictures, "no text layer: only images on %s", advice)
 	say(d.mostlyPictures, "an image covers %s, and its text was not extracted", advice)
+	say(d.unreadPictures, "text in the images on %s, if any, was not extracted", advice)
 	say(d.garbled, "the fonts on %s have no Unicode mapping, so text is missing or garbled", advice)
 	say(d.crowded, "some annotations and form fields on %s were skipped: there are too many", "")
 	if noText || d.job.In.OCR == nil {

@@ -198,7 +198,7 @@ func (d *pdfDoc) chosen(a references.FPDF_ANNOTATION) string {
 
 // placeValue puts a value into the nearest line at its height, or else behind the nearest above it.
 func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
-	value := pdfCell{text, box.left, box.right}
+	value := pdfCell{text: text, left: box.left, right: box.right}
 	beside, above := -1, -1
 	var nearestBeside, nearestAbove float32
 	for i, l := range lines {

@@ -32,7 +32,7 @@ func sizeClasses(pages [][]pdfLine) pdfSizes {
 	weight, bold := map[float32]int{}, map[float32]int{}
 	for _, lines := range pages {
 		for _, l := range lines {
-			if l.size <= 0 || !hasLetter(l.text) {
+			if l.size <= 0 || l.scanned || !hasLetter(l.text) {
 				continue
 			}
 			if weight[roundSize(l.size)] += len(l.text); l.bold {
@@ -64,9 +64,11 @@ func roundSize(v float32) float32 { return float32(math.Round(float64(v)*2) / 2)
 func (s pdfSizes) level(l pdfLine) int {
 	size := roundSize(l.size)
 	switch {
+	case l.plain || l.leader:
+		return 0
 	case l.level > 0:
 		return int(l.level)
-	case s.body <= 0 || size < s.body*headingFactor:
+	case l.scanned || s.body <= 0 || size < s.body*headingFactor:
 		return 0
 	}
 	if i := slices.Index(s.headings, size); i >= 0 {
@@ -79,7 +81,7 @@ func (s pdfSizes) level(l pdfLine) int {
 // are a heading if they are bold, or have the number of a section, and are no sentence.
 func (s pdfSizes) levelOf(lines []pdfLine, text string) int {
 	first := lines[0]
-	if !hasLetter(text) || runeCount(text) > maxHeading {
+	if first.plain || lines[len(lines)-1].leader || !hasLetter(text) || runeCount(text) > maxHeading || first.level == 0 && (isUnitLine(text) || pageNumber.MatchString(text)) {
 		return 0
 	}
 	if level := s.level(first); level > 0 {
@@ -103,6 +105,11 @@ func (s pdfSizes) levelOf(lines []pdfLine, text string) int {
 		return min(len(s.headings)+max(depth, 1), 6)
 	}
 	return 0
+}
+
+// isUnitLine reports whether a line is in parentheses, like "(in millions)" below the title of a table.
+func isUnitLine(text string) bool {
+	return strings.HasPrefix(text, "(") && strings.IndexByte(text, ')') == len(text)-1
 }
 
 // sectionDepth is 2 for a text that opens with "3.1 ", and 0 for one without such a number.
@@ -244,7 +251,7 @@ func markTitles(lines []pdfLine, levels map[string]int8) {
 	found := map[string][]pdfLine{}
 	for i := range lines {
 		title := ""
-		for end := i + 1; end <= min(i+3, len(lines)) && hasLetter(lines[end-1].text); end++ {
+		for end := i + 1; end <= min(i+3, len(lines)) && lines[end-1].table == nil && hasLetter(lines[end-1].text); end++ {
 			title += onlyLetters(lines[end-1].text)
 			if levels[title] > 0 && (found[title] == nil || lines[i].size > found[title][0].size) {
 				found[title] = lines[i:end]

@@ -25,6 +25,9 @@ type pdfLayout struct {
 
 // layoutPages makes blocks of the lines of all pages.
 func layoutPages(b *core.Builder, pages [][]pdfLine) error {
+	dropRunningLines(pages)
+	dropContents(pages)
+	continueTables(pages)
 	y := &pdfLayout{b: b, sizes: sizeClasses(pages), words: countDividedWords(pages)}
 	for i, lines := range pages {
 		b.Page = i + 1
@@ -41,20 +44,18 @@ func layoutPages(b *core.Builder, pages [][]pdfLine) error {
 // page parts the tables of a page from its running text.
 func (y *pdfLayout) page(lines []pdfLine) error {
 	y.pitch = typicalPitch(lines)
-	rows, done := gatherRows(lines), 0
-	for i := 0; i < len(rows); i++ {
-		n := tableLength(rows[i:])
-		if n == 0 || lines[rows[i].from].level > 0 {
+	done := 0
+	for i, l := range lines {
+		if l.table == nil {
 			continue
 		}
-		if err := y.running(lines[done:rows[i].from]); err != nil {
+		if err := y.running(lines[done:i]); err != nil {
 			return err
 		}
-		if err := y.table(rows[i : i+n]); err != nil {
+		if err := y.table(l.table); err != nil {
 			return err
 		}
-		i += n - 1
-		done = rows[i].to
+		done = i + 1
 	}
 	return y.running(lines[done:])
 }
@@ -110,8 +111,10 @@ func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
 	switch {
 	case divided && startsLower(b.text):
 		return true
-	case b.apart || y.sizes.level(b) != level || isBullet(b.text):
+	case b.apart || a.leader || y.sizes.level(b) != level || isBullet(b.text):
 		return false
+	case isUnitLine(b.text) && unitWords.MatchString(b.text) && (a.bold || level > 0 || !startsLower(a.text) && runeCount(a.text) < 80):
+		return false // the title of a table stays a heading
 	case a.size <= 0 || b.size <= 0:
 		return a.size == b.size
 	case level > 0:

@@ -1,81 +1,114 @@
 package pdf
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 )
 
-// inRows puts a page of figures in the order of its rows, if the file has it column by column or
-// from the bottom up. All other pages keep the order of the file, which knows columns of text.
-func inRows(lines []pdfLine) []pdfLine {
-	if !areFigures(lines) {
-		return lines
-	}
-	written := gatherRows(lines)
-	if areTables(written) {
-		return lines // and a chart beside them stays apart
-	}
-	var rows []pdfLine
-	var cells [][]pdfCell
-	for _, l := range slices.SortedStableFunc(slices.Values(lines), func(a, b pdfLine) int { return cmp.Compare(b.base, a.base) }) {
-		if n := len(rows) - 1; n >= 0 && rows[n].base-l.base < l.size/3 {
-			cells[n] = append(cells[n], l.parts()...)
-			rows[n].bold = rows[n].bold && l.bold
-		} else {
-			rows, cells = append(rows, l), append(cells, slices.Clone(l.parts()))
-		}
-	}
-	upwards, wide := 0, 0
-	for i := 1; i < len(written); i++ {
-		if written[i].base > written[i-1].base {
-			upwards++
-		}
-	}
-	for i := range rows {
-		if slices.SortStableFunc(cells[i], byLeft); rows[i].rtl {
-			slices.Reverse(cells[i])
-		}
-		if rows[i].setCells(cells[i]); len(cells[i]) > 2 {
-			wide++
-		}
-	}
-	if scattered := 2*len(lines) > 3*len(rows) || 3*upwards > len(written); !scattered || 2*wide < len(rows) {
-		return lines
-	}
-	return rows
-}
+// maxOrdered is the most blocks of a page whose order is checked, which takes quadratic time.
+const maxOrdered = 400
 
-// areTables tells whether a good part of the cells make tables as they are.
-func areTables(rows []pdfRow) bool {
-	all, inTables, end := 0, 0, 0
-	for i, r := range rows {
-		if i >= end {
-			end = i + tableLength(rows[i:])
+// arrange finds the tables of a page, and puts it in reading order.
+func arrange(lines []pdfLine, rules []pdfBox) []pdfLine {
+	lines = slices.DeleteFunc(lines, func(l pdfLine) bool { // a typist's rule
+		typed := l.isPlaced() && len(l.text) >= 20 && strings.Trim(l.text, "-=_ ") == ""
+		if typed {
+			rules = append(rules, pdfBox{l.left, l.base, l.right, l.base})
 		}
-		if all += len(r.cells); i < end {
-			inTables += len(r.cells)
-		}
-	}
-	return inTables*3 > all
-}
-
-// areFigures tells a page whose text is mostly in short cells, many of them numbers.
-func areFigures(lines []pdfLine) bool {
-	const short, enough = 45, 12
-	var cells, numbers, bytes, long int
+		return typed
+	})
+	fromRight := 0
 	for _, l := range lines {
-		if l.size <= 0 {
-			return false
+		if l.rtl {
+			fromRight++
 		}
-		for _, c := range l.parts() {
-			cells, bytes = cells+1, bytes+len(c.text)
-			if len(c.text) > short {
-				long += len(c.text)
-			}
-			if hasNumberCell(c.text) {
-				numbers++
+	}
+	rtl := 2*fromRight > len(lines)
+	lines = inReadingOrder(withTables(lines, rules, rtl), rtl)
+	for i := range lines {
+		lines[i].words = nil
+		for k := range lines[i].cells {
+			lines[i].cells[k].words = nil
+		}
+	}
+	return lines
+}
+
+// textBlock is lines that were drawn one below the other.
+type textBlock struct {
+	lines []pdfLine
+	box   pdfBox
+}
+
+func blocksOf(lines []pdfLine) (blocks []textBlock) {
+	from := 0
+	for i, l := range lines {
+		box := pdfBox{l.left, l.low, l.right, l.base + 0.6*l.size}
+		if i > 0 && lines[i-1].leadsTo(l) {
+			b := &blocks[len(blocks)-1]
+			b.lines, b.box = lines[from:i+1], pdfBox{min(b.box.left, box.left), box.bottom, max(b.box.right, box.right), b.box.top}
+			continue
+		}
+		blocks, from = append(blocks, textBlock{lines[i : i+1], box}), i
+	}
+	return blocks
+}
+
+// leadsTo reports whether next is in the same block.
+func (l pdfLine) leadsTo(next pdfLine) bool {
+	down := l.low - next.base
+	return !next.isPlaced() && !l.isPlaced() ||
+		l.isPlaced() && next.isPlaced() && down > 0 && down < 2.2*min(l.size, next.size) && l.left < next.right && next.left < l.right
+}
+
+// isColumn reports whether a block is a column of running text.
+func (b textBlock) isColumn() bool {
+	return len(b.lines) > 3 && len(b.lines[1].text) > 25 && len(b.lines[2].text) > 25
+}
+
+// precedes reports whether a must be read before b. Drawing order decides between blocks side by
+// side, unless both are columns of text.
+func precedes(a, b textBlock, drawnFirst, rtl bool) bool {
+	switch {
+	case !a.lines[0].isPlaced() || !b.lines[0].isPlaced():
+		return drawnFirst && !b.lines[0].isPlaced()
+	case a.box.left < b.box.right && b.box.left < a.box.right:
+		return a.box.bottom >= b.box.top || drawnFirst && b.box.bottom < a.box.top
+	case a.box.bottom > b.box.top || b.box.bottom > a.box.top:
+		return drawnFirst && (a.box.bottom > b.box.top || (a.box.left < b.box.left) != rtl && a.isColumn() && b.isColumn())
+	case a.isColumn() && b.isColumn():
+		return (a.box.left < b.box.left) != rtl
+	}
+	return drawnFirst
+}
+
+// inReadingOrder keeps the order of drawing, which usually follows columns and articles, wherever
+// the positions of the blocks do not contradict it.
+func inReadingOrder(lines []pdfLine, rtl bool) []pdfLine {
+	blocks := blocksOf(lines)
+	if len(blocks) < 2 || len(blocks) > maxOrdered {
+		return lines
+	}
+	const done = -1
+	waits := make([]int, len(blocks)) // for so many other blocks
+	release := func(i, by int) {
+		for k, b := range blocks {
+			if k != i && waits[k] != done && precedes(blocks[i], b, i < k, rtl) {
+				waits[k] += by
 			}
 		}
 	}
-	return cells >= enough && numbers*5 >= cells && long*4 < bytes
+	for i := range blocks {
+		release(i, 1)
+	}
+	out := make([]pdfLine, 0, len(lines))
+	for range blocks {
+		next := slices.Index(waits, 0)
+		if next < 0 { // a cycle
+			next = slices.IndexFunc(waits, func(n int) bool { return n != done })
+		}
+		out, waits[next] = append(out, blocks[next].lines...), done
+		release(next, -1)
+	}
+	return out
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/klippa-app/go-pdfium"
 	"github.com/klippa-app/go-pdfium/references"
@@ -17,37 +18,48 @@ import (
 
 // pdfPage is an open page.
 type pdfPage struct {
-	inst  pdfium.Pdfium
-	page  requests.Page
-	text  references.FPDF_TEXTPAGE
-	chars []rune      // by pdfium's index; 0 for none
-	tags  map[int]int // levels of headings by the id of their marked content
-	rtl   bool        // most of its letters are written from right to left
-	turn  pdfTurn     // of its longest line
-	rules []pdfBox    // upright lines
+	inst            pdfium.Pdfium
+	page            requests.Page
+	text            references.FPDF_TEXTPAGE
+	chars           []rune      // by pdfium's index; 0 for none
+	tags            map[int]int // levels of headings by the id of their marked content
+	rtl             bool        // most of its letters are written from right to left
+	turn            pdfTurn     // of its longest line
+	rules, uprights []pdfBox    // all lines that are drawn, and the vertical ones
+	images          []pdfBox
+	boxes           []pdfBox       // of the characters that were asked for
+	signs           map[int]string // written before a character, by its index
 
 	// All words, those whose font does not say what they are, and those of these that look like none.
 	words, unmapped, odd int
 	lost                 bool // such glyphs were left out of lines from the right
 }
 
-// pdfLine is one line of a page, or a row of a table with all lines of its cells.
+// pdfLine is one line of a page, or a whole table.
 // Places are in points, turned so that the text runs to the right; upwards is more.
 type pdfLine struct {
 	text        string
 	cells       []pdfCell // in reading order; nil for a line without wide gaps
+	words       []pdfCell // of a line without cells, until the page is arranged
+	table       *pdfTable
 	left, right float32
 	base, low   float32 // baseline of its first and last line
 	size        float32 // of the type; 0 when places are not known
 	level       int8    // of the heading that tags or bookmarks make of it
 	bold, rtl   bool
 	apart       bool // it opens a paragraph
+	aside       bool // it runs in another direction than the page
+	leader      bool // dots led from its text to a number
+	scanned     bool // its size is an estimate
+	plain       bool // it is no heading, whatever its type
 }
 
 // pdfCell is a word, or words that stand close to one another.
 type pdfCell struct {
 	text        string
 	left, right float32
+	rise        float32   // of its baseline over that of the line
+	words       []pdfCell // nil for a single word
 }
 
 // pdfDivided ends a line in the place of a hyphen that may divide a word.
@@ -77,11 +89,15 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		return nil, err
 	}
 	p.readTags()
-	p.readRules()
-	if lines, err = d.completed(p, i+1, inRows(p.lines())); err != nil {
+	p.readObjects()
+	p.markRaised()
+	if lines, err = d.completed(p, i+1, p.lines()); err != nil {
 		return nil, err
 	}
-	return d.annotated(p, i+1, lines)
+	if lines, err = d.annotated(p, i+1, lines); err != nil {
+		return nil, err
+	}
+	return arrange(lines, p.turnedRules()), nil
 }
 
 // readChars asks for the characters one by one: the text that pdfium gives as a whole
@@ -94,7 +110,7 @@ func (p *pdfPage) readChars(lim core.Limits) error {
 	if n.Count > lim.TextBytes {
 		return core.TextTooLarge(lim)
 	}
-	p.chars = make([]rune, n.Count)
+	p.chars, p.boxes = make([]rune, n.Count), make([]pdfBox, min(n.Count, maxCachedBoxes))
 	ask := &requests.FPDFText_GetUnicode{TextPage: p.text}
 	for i := range p.chars {
 		ask.Index = i
@@ -113,6 +129,7 @@ func (p *pdfPage) readChars(lim core.Limits) error {
 		}
 		p.chars[i] = r
 	}
+	p.restoreMinus()
 	right, left := countDirections(p.chars)
 	p.rtl = right > left
 	return nil
@@ -126,6 +143,7 @@ func (p *pdfPage) isHyphen(i int) bool {
 // lines splits the characters. pdfium puts no line feed behind a divided word.
 func (p *pdfPage) lines() []pdfLine {
 	var out []pdfLine
+	var turns []pdfTurn
 	from, longest := 0, 0
 	for i, r := range p.chars {
 		if r != '\n' && r != pdfDivided && i < len(p.chars)-1 {
@@ -134,12 +152,16 @@ func (p *pdfPage) lines() []pdfLine {
 		for _, to := range p.lineEnds(from, i+1) {
 			l, turn := p.line(from, to)
 			if n := len(out); l.text != "" && (n == 0 || !out[n-1].goesOn(l)) {
-				out = append(out, l)
+				out, turns = append(out, l), append(turns, turn)
 			}
 			if from = to; len(l.text) > longest {
 				longest, p.turn = len(l.text), turn
 			}
 		}
+	}
+	for i, l := range out {
+		downwards := l.right-l.left < 1.5*l.size && len(l.text) > 2*utf8.UTFMax && runeCount(l.text)*2 < len(l.text)
+		out[i].aside = turns[i] != p.turn || downwards
 	}
 	return out
 }
@@ -183,7 +205,8 @@ func (l *pdfLine) goesOn(next pdfLine) bool {
 	if gap > size*0.15 || !sameWord || !hasLetter(last.text[strings.LastIndexByte(last.text, ' ')+1:]) && unicode.IsDigit(rune(more[0].text[0])) {
 		last.text += " " // the number of a footnote is no digit of the number before it
 	}
-	last.text, last.right = last.text+more[0].text, more[0].right
+	last.text, last.right, last.words = last.text+more[0].text, more[0].right, nil
+	l.leader = l.leader || next.leader
 	if len(next.text) > len(l.text) {
 		l.size, l.base, l.low, l.bold = next.size, next.base, next.low, l.bold && next.bold
 	}
@@ -226,11 +249,16 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 		words = p.appendWord(words, w[0], w[1], turn, l.size)
 		p.countMapped((w[0]+w[1])/2, words[len(words)-1].text)
 	}
+	for i, bottom := 0, p.box(typical, turn).bottom; i < len(words); i++ {
+		if words[i].rise -= bottom; max(words[i].rise, -words[i].rise) < 0.3*l.size {
+			words[i].rise = 0 // fonts differ in their descent
+		}
+	}
 	right, left := countDirections(p.chars[from:to])
 	if l.rtl = right > left || p.rtl && (right > 0 || left == 0); right > 0 {
 		l.setCells(cellsOfGlyphs(p.glyphs(from, to, turn), l.size, l.rtl))
 	} else {
-		l.setCells(p.ruledCells(words, l, turn))
+		l.setWords(words, p.crossing(l, turn))
 	}
 	return l, turn
 }
@@ -240,7 +268,7 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 func (p *pdfPage) appendWord(words []pdfCell, from, to int, turn pdfTurn, size float32) []pdfCell {
 	word := func(from, to int) pdfCell {
 		first, last := p.box(from, turn), p.box(to-1, turn)
-		return pdfCell{strings.ReplaceAll(string(p.chars[from:to]), "\x00", ""), min(first.left, last.left), max(first.right, last.right)}
+		return pdfCell{text: p.textOf(from, to), left: min(first.left, last.left), right: max(first.right, last.right), rise: min(first.bottom, last.bottom)}
 	}
 	whole := word(from, to)
 	if whole.right-whole.left <= size*0.7*float32(to-from) || size <= 0 {
@@ -248,8 +276,11 @@ func (p *pdfPage) appendWord(words []pdfCell, from, to int, turn pdfTurn, size f
 	}
 	before := p.box(from, turn)
 	for i := from + 1; i < to; i++ {
+		if p.chars[i] == 0 {
+			continue
+		}
 		at := p.box(i, turn)
-		if at.left-before.right > size*cellGap && p.chars[i] != 0 {
+		if at.left-before.right > size*cellGap {
 			words, from = append(words, word(from, i)), i
 		}
 		before = at
@@ -315,12 +346,21 @@ type pdfBox struct{ left, bottom, right, top float32 }
 
 // box is where a character stands, by its font and not by its shape.
 func (p *pdfPage) box(i int, turn pdfTurn) pdfBox {
+	if i < len(p.boxes) && p.boxes[i] != (pdfBox{}) {
+		return turn.box(p.boxes[i])
+	}
 	b, err := p.inst.FPDFText_GetLooseCharBox(&requests.FPDFText_GetLooseCharBox{TextPage: p.text, Index: i})
 	if err != nil {
 		return pdfBox{}
 	}
-	return turn.box(pdfBox{b.Rect.Left, b.Rect.Bottom, b.Rect.Right, b.Rect.Top})
+	box := pdfBox{b.Rect.Left, b.Rect.Bottom, b.Rect.Right, b.Rect.Top}
+	if i < len(p.boxes) {
+		p.boxes[i] = box
+	}
+	return turn.box(box)
 }
+
+const maxCachedBoxes = 100_000
 
 // pdfTurn is by how many quarters text is turned to the left.
 type pdfTurn int

@@ -2,56 +2,158 @@ package pdf
 
 import (
 	"github.com/klippa-app/go-pdfium/enums"
+	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
+	"github.com/klippa-app/go-pdfium/structs"
 )
 
 const (
-	ruleWidth      = 3    // in points; what is wider is a shape
-	maxRules       = 512  // a page with more is a drawing
-	maxRuleObjects = 5000 // that are looked at
+	ruleWidth   = 3    // in points; what is wider is a shape
+	maxUprights = 2000 // a page with more is a drawing
+	maxObjects  = 8000 // objects and path segments that are looked at
+	maxSegments = 400  // of a path that may be a grid
+
+	// Smaller pictures are logos and icons. In points.
+	minPictureSide = 36
+	minPictureArea = 15_000
 )
 
-// readRules finds the upright lines of the page. They part cells that stand closer than words do.
-func (p *pdfPage) readRules() {
+// objectWalk is a place among the objects of a page.
+type objectWalk struct {
+	*pdfPage
+	left  *int                     // of maxObjects
+	forms []structs.FPDF_FS_MATRIX // of the forms around it, outermost first
+}
+
+// readObjects finds the rules and pictures of the page.
+func (p *pdfPage) readObjects() {
 	n, err := p.inst.FPDFPage_CountObjects(&requests.FPDFPage_CountObjects{Page: p.page})
-	if err != nil || n.Count > maxRuleObjects {
+	if err != nil || n.Count > maxObjects || len(p.chars) == 0 {
 		return
 	}
+	left := maxObjects
 	for i := range n.Count {
-		o, err := p.inst.FPDFPage_GetObject(&requests.FPDFPage_GetObject{Page: p.page, Index: i})
-		if err != nil {
-			continue
-		}
-		if t, err := p.inst.FPDFPageObj_GetType(&requests.FPDFPageObj_GetType{PageObject: o.PageObject}); err != nil || t.Type != enums.FPDF_PAGEOBJ_PATH {
-			continue
-		}
-		if b, err := p.inst.FPDFPageObj_GetBounds(&requests.FPDFPageObj_GetBounds{PageObject: o.PageObject}); err == nil && b.Right-b.Left <= ruleWidth && b.Top-b.Bottom > 2*ruleWidth {
-			p.rules = append(p.rules, pdfBox{b.Left, b.Bottom, b.Right, b.Top})
+		if o, err := p.inst.FPDFPage_GetObject(&requests.FPDFPage_GetObject{Page: p.page, Index: i}); err == nil {
+			objectWalk{pdfPage: p, left: &left}.read(o.PageObject)
 		}
 	}
-	if len(p.rules) > maxRules {
-		p.rules = nil
+	for _, r := range p.rules {
+		if r.top-r.bottom > 2*ruleWidth {
+			p.uprights = append(p.uprights, r)
+		}
+	}
+	if len(p.uprights) > maxUprights {
+		p.uprights = nil
 	}
 }
 
-// ruledCells is [cellsOfWords] for a line that rules may cross.
-func (p *pdfPage) ruledCells(words []pdfCell, l pdfLine, turn pdfTurn) []pdfCell {
-	var crossing []float32
-	for _, r := range p.rules {
-		if turn == 0 && r.bottom <= l.base && r.top >= l.base+l.size*0.6 {
-			crossing = append(crossing, (r.left+r.right)/2)
+func (w objectWalk) read(o references.FPDF_PAGEOBJECT) {
+	t, err := w.inst.FPDFPageObj_GetType(&requests.FPDFPageObj_GetType{PageObject: o})
+	if err != nil || t.Type == enums.FPDF_PAGEOBJ_TEXT {
+		return
+	}
+	if t.Type == enums.FPDF_PAGEOBJ_FORM {
+		w.readForm(o)
+		return
+	}
+	b, err := w.inst.FPDFPageObj_GetBounds(&requests.FPDFPageObj_GetBounds{PageObject: o})
+	if err != nil {
+		return
+	}
+	box := w.onPage(pdfBox{b.Left, b.Bottom, b.Right, b.Top})
+	switch width, height := box.right-box.left, box.top-box.bottom; {
+	case min(width, height) <= ruleWidth:
+		w.rules = append(w.rules, box)
+	case t.Type == enums.FPDF_PAGEOBJ_PATH:
+		w.readPath(o)
+	case t.Type == enums.FPDF_PAGEOBJ_IMAGE && min(width, height) >= minPictureSide && width*height >= minPictureArea:
+		w.images = append(w.images, box)
+	}
+}
+
+func (w objectWalk) readForm(o references.FPDF_PAGEOBJECT) {
+	const deepest = 4
+	n, err := w.inst.FPDFFormObj_CountObjects(&requests.FPDFFormObj_CountObjects{PageObject: o})
+	if err != nil || n.Count > *w.left || len(w.forms) == deepest {
+		return
+	}
+	*w.left -= n.Count
+	w = w.within(o)
+	for i := range n.Count {
+		if inner, err := w.inst.FPDFFormObj_GetObject(&requests.FPDFFormObj_GetObject{PageObject: o, Index: uint64(i)}); err == nil {
+			w.read(inner.PageObject)
 		}
 	}
-	var cells []pdfCell
-	from := 0
-	// One alone is the bar of a quotation, or parts columns of text. A table's has others beside it.
-	for i := 1; i < len(words) && len(crossing) > 1; i++ {
-		for _, x := range crossing {
-			if words[i-1].right <= x && x <= words[i].left {
-				cells, from = append(cells, cellsOfWords(words[from:i], l.size)...), i
-				break
-			}
+}
+
+// within returns the walk in the coordinates of an object.
+func (w objectWalk) within(o references.FPDF_PAGEOBJECT) objectWalk {
+	if m, err := w.inst.FPDFPageObj_GetMatrix(&requests.FPDFPageObj_GetMatrix{PageObject: o}); err == nil {
+		w.forms = append(w.forms[:len(w.forms):len(w.forms)], m.Matrix)
+	}
+	return w
+}
+
+func (w objectWalk) onPage(b pdfBox) pdfBox {
+	for i := len(w.forms) - 1; i >= 0; i-- {
+		m := w.forms[i]
+		b = pdfBox{m.A*b.left + m.C*b.bottom + m.E, m.B*b.left + m.D*b.bottom + m.F, m.A*b.right + m.C*b.top + m.E, m.B*b.right + m.D*b.top + m.F}
+	}
+	return pdfTurn(0).box(b)
+}
+
+// readPath takes the straight lines of a path as rules. A filled rectangle is a background.
+func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT) {
+	const rectangle = 5 // segments
+	n, err := w.inst.FPDFPath_CountSegments(&requests.FPDFPath_CountSegments{PageObject: o})
+	if err != nil || n.Count > min(maxSegments, *w.left) {
+		return
+	}
+	mode, err := w.inst.FPDFPath_GetDrawMode(&requests.FPDFPath_GetDrawMode{PageObject: o})
+	if err != nil || !mode.Stroke && n.Count <= rectangle+1 {
+		return
+	}
+	w = w.within(o)
+	var x, y float32
+	for i := range n.Count {
+		*w.left--
+		s, err := w.inst.FPDFPath_GetPathSegment(&requests.FPDFPath_GetPathSegment{PageObject: o, Index: i})
+		if err != nil {
+			return
+		}
+		to, err1 := w.inst.FPDFPathSegment_GetPoint(&requests.FPDFPathSegment_GetPoint{PathSegment: s.PathSegment})
+		t, err2 := w.inst.FPDFPathSegment_GetType(&requests.FPDFPathSegment_GetType{PathSegment: s.PathSegment})
+		if err1 != nil || err2 != nil || t.Type == enums.FPDF_SEGMENT_BEZIERTO {
+			return // a drawing
+		}
+		if b := w.onPage(pdfBox{x, y, to.X, to.Y}); t.Type == enums.FPDF_SEGMENT_LINETO && min(b.right-b.left, b.top-b.bottom) < 1 {
+			w.rules = append(w.rules, b)
+		}
+		x, y = to.X, to.Y
+	}
+}
+
+// turnedRules returns the rules in the coordinates of the page's lines.
+func (p *pdfPage) turnedRules() []pdfBox {
+	for i, r := range p.rules {
+		p.rules[i] = p.turn.box(r)
+	}
+	return p.rules
+}
+
+// crossing returns where vertical rules cross a line.
+func (p *pdfPage) crossing(l pdfLine, turn pdfTurn) []float32 {
+	if turn != 0 {
+		return nil
+	}
+	return crossing(p.uprights, l)
+}
+
+func crossing(rules []pdfBox, l pdfLine) (at []float32) {
+	for _, r := range rules {
+		if r.bottom <= l.base && r.top >= l.base+l.size*0.6 {
+			at = append(at, (r.left+r.right)/2)
 		}
 	}
-	return append(cells, cellsOfWords(words[from:], l.size)...)
+	return at
 }

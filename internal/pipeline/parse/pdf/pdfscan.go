@@ -1,10 +1,8 @@
 package pdf
 
 import (
-	"bytes"
 	"errors"
 	"image"
-	"image/png"
 	"math"
 	"slices"
 	"strings"
@@ -39,7 +37,7 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 	}
 	if garbage < someGarbage {
 		if len(p.chars) > stampChars {
-			return lines, nil
+			return d.withPictures(p, number, lines)
 		}
 		switch c := p.content(); {
 		case len(lines) == 0 && c.pictures > 0:
@@ -51,7 +49,7 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 				return nil, nil // an empty page with a rule or a background
 			}
 		default:
-			return lines, nil
+			return d.withPictures(p, number, lines)
 		}
 	}
 	// Where a few signs are unknown, the rest is better than what recognition would make of it.
@@ -59,7 +57,7 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 		*missing = append(*missing, number)
 		return lines, nil
 	}
-	pages, err := d.scans.read(number, 1, p.picture)
+	pages, err := d.scans.read(number, 1, func() (scan, error) { return p.picture(nil) })
 	if err != nil || len(pages) == 0 {
 		return lines, err
 	}
@@ -69,13 +67,52 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 		}
 		d.garbled = append(d.garbled, number)
 	}
-	known := ""
+	return append(lines, withoutKnown(pages[0], lines)...), nil
+}
+
+// withoutKnown drops recognized lines that the text layer has too.
+func withoutKnown(recognized, lines []pdfLine) []pdfLine {
+	var known strings.Builder
 	for _, l := range lines {
-		known += onlyLetters(l.text)
+		known.WriteString(onlyLetters(l.text))
 	}
-	return append(lines, slices.DeleteFunc(pages[0], func(l pdfLine) bool {
-		return hasLetter(l.text) && strings.Contains(known, onlyLetters(l.text))
-	})...), nil
+	return slices.DeleteFunc(recognized, func(l pdfLine) bool {
+		return hasLetter(l.text) && strings.Contains(known.String(), onlyLetters(l.text))
+	})
+}
+
+// withPictures adds the text of the pictures beside a page's text, or notes that it is missing.
+func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
+	const most = 8 // for each page
+	for _, area := range p.images[:min(len(p.images), most)] {
+		box := p.turn.box(area)
+		under := func(l pdfLine) bool {
+			return l.base > box.bottom && l.base < box.top && l.left < box.right && l.right > box.left
+		}
+		if first := slices.IndexFunc(lines, under); first >= 0 && slices.ContainsFunc(lines[first+1:], under) {
+			continue // a background, or a scan with a text layer
+		}
+		if d.job.In.OCR == nil {
+			d.unreadPictures = append(d.unreadPictures, number)
+			return lines, nil
+		}
+		found, err := d.scans.readBeside(number, func() (scan, error) { return p.picture(&area) })
+		if err != nil {
+			return nil, err
+		}
+		at := slices.IndexFunc(lines, func(l pdfLine) bool { return l.base < box.bottom && l.left < box.right && l.right > box.left })
+		if at < 0 {
+			at = len(lines)
+		}
+		for i := range found {
+			found[i].plain = true
+		}
+		lines = slices.Insert(lines, at, withoutKnown(found, lines)...)
+	}
+	if len(p.images) > most {
+		d.unreadPictures = append(d.unreadPictures, number)
+	}
+	return lines, nil
 }
 
 // garbage is the share of the page's characters that are not what it shows.
@@ -179,15 +216,36 @@ func (p *pdfPage) size() (width, height float64) {
 	return s.Width, s.Height
 }
 
-// picture draws the page in grey.
-func (p *pdfPage) picture() (data []byte, err error) {
+// pixels returns the part of the page, drawn in a size, that shows an area.
+func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, error) {
+	if area == nil {
+		return size, nil
+	}
+	var at [2]image.Point
+	for i, corner := range [2][2]float32{{area.left, area.top}, {area.right, area.bottom}} {
+		r, err := p.inst.FPDF_PageToDevice(&requests.FPDF_PageToDevice{Page: p.page, SizeX: size.Dx(), SizeY: size.Dy(), PageX: float64(corner[0]), PageY: float64(corner[1])})
+		if err != nil {
+			return size, err
+		}
+		at[i] = image.Pt(r.DeviceX, r.DeviceY)
+	}
+	return image.Rectangle{Min: at[0], Max: at[1]}.Canon().Intersect(size), nil
+}
+
+// picture draws an area of the page in grey, or all of it for nil.
+func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 	const longest = 30_000 // pixels that tesseract takes
 	w, h := p.size()
 	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), longest/max(w, h))
-	width, height := max(int(w*scale), 1), max(int(h*scale), 1)
+	page := image.Rect(0, 0, max(int(w*scale), 1), max(int(h*scale), 1))
+	part, err := p.pixels(area, page)
+	if err != nil {
+		return out, err
+	}
+	width, height := max(part.Dx(), 1), max(part.Dy(), 1)
 	made, err := p.inst.FPDFBitmap_CreateEx(&requests.FPDFBitmap_CreateEx{Width: width, Height: height, Format: enums.FPDF_BITMAP_FORMAT_GRAY, Pointer: uint64(0)})
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	bitmap := made.Bitmap
 	defer func() {
@@ -195,21 +253,21 @@ func (p *pdfPage) picture() (data []byte, err error) {
 		err = errors.Join(err, derr)
 	}()
 	if _, err := p.inst.FPDFBitmap_FillRect(&requests.FPDFBitmap_FillRect{Bitmap: bitmap, Width: width, Height: height, Color: 0xFFFFFFFF}); err != nil {
-		return nil, err
+		return out, err
 	}
-	if _, err := p.inst.FPDF_RenderPageBitmap(&requests.FPDF_RenderPageBitmap{Bitmap: bitmap, Page: p.page, SizeX: width, SizeY: height,
+	if _, err := p.inst.FPDF_RenderPageBitmap(&requests.FPDF_RenderPageBitmap{Bitmap: bitmap, Page: p.page, StartX: -part.Min.X, StartY: -part.Min.Y, SizeX: page.Dx(), SizeY: page.Dy(),
 		Flags: enums.FPDF_RENDER_FLAG_RENDER_LIMITEDIMAGECACHE}); err != nil {
-		return nil, err
+		return out, err
 	}
 	pixels, err := p.inst.FPDFBitmap_GetBuffer(&requests.FPDFBitmap_GetBuffer{Bitmap: bitmap})
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	if len(pixels.Buffer) < width*height {
-		return nil, errors.New("not enough memory to render the page")
+		return out, errors.New("not enough memory to render the page")
 	}
-	var out bytes.Buffer
 	grey := &image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)}
-	err = (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, grey)
-	return out.Bytes(), err
+	out.rules = eraseRules(grey, scanDPI)
+	out.data, err = encodeGrey(grey)
+	return out, err
 }

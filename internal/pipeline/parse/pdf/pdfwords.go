@@ -116,11 +116,11 @@ func withoutSpaces(line, next string) bool {
 func (w pdfWords) joinOverPages(page, next []pdfLine) {
 	const between = 2
 	for i := len(page) - 1; i >= max(0, len(page)-1-between); i-- {
-		if _, divided := cutDivided(page[i].text); !divided || page[i].cells != nil || i+1 < len(page) && startsLower(page[i+1].text) {
+		if _, divided := cutDivided(page[i].text); !divided || page[i].table != nil || page[i].cells != nil || i+1 < len(page) && startsLower(page[i+1].text) {
 			continue
 		}
 		for k := range min(len(next), 1+between) {
-			if l := &next[k]; startsLower(l.text) && l.cells == nil && roundSize(l.size) == roundSize(page[i].size) {
+			if l := &next[k]; startsLower(l.text) && l.cells == nil && l.table == nil && roundSize(l.size) == roundSize(page[i].size) {
 				var rest string
 				rest, l.text, _ = strings.Cut(l.text, " ")
 				page[i].text = w.join([]string{page[i].text, rest}, " ")

@@ -27,7 +27,7 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 		}
 	}
 	s := scans{job: j}
-	pages, err := s.read(1, count, func() ([]byte, error) { return data, nil })
+	pages, err := s.read(1, count, func() (scan, error) { return scanOfFile(data) })
 	if err != nil {
 		return nil, err
 	}

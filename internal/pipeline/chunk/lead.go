@@ -1,0 +1,117 @@
+package chunk
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
+
+// A table's lead is the lines above it that say what its numbers mean: its title, period and unit.
+const (
+	maxLeadBlocks = 6
+	maxTitleWords = 16
+)
+
+var (
+	unitPhrase = regexp.MustCompile(`(?i)\b(thousands|millions|billions|in (thousand|million|billion|percent|tausend|millionen|%|[$€£]|usd|eur|gbp|chf)|` +
+		`tsd|mio|mrd|teur|milliers|millones|miles de|000s)\b|[$€£'’]000\b|[$€£] ?(m|bn|k)\)|单位|単位`)
+	captionStart = regexp.MustCompile(`^\W*(?i:table|tab\.|tabelle|tableau|tabla|tabella|exhibit|schedule|表) ?[A-Z]{0,2}[-.]?\d`)
+)
+
+// lead is the lead of a table, and what a continuation on the next page is recognized by.
+type lead struct {
+	lines         []span
+	header        string
+	page, section int
+}
+
+// leadOf returns the lead of table i, of at most a third of a chunk. Headings that the chunk has in
+// its path are left out. A table that continues one of the page before inherits its lead.
+func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
+	b, text := blocks[i], p.doc.Text
+	var lines []span
+	for k := i - 1; k >= max(i-maxLeadBlocks, 0) && blocks[k].Page == b.Page; k-- {
+		line, more := p.leadLine(blocks[k], k == i-1)
+		inPath := blocks[k].Kind == pipeline.BlockHeading && slices.Contains(p.paths[len(p.paths)-1], headingText(text[blocks[k].Start:blocks[k].End]))
+		if line.start < line.end && !inPath {
+			lines = append(lines, line)
+		}
+		if !more {
+			break
+		}
+	}
+	header := text[b.Start:max(b.Start, b.Header)]
+	if p.last.header == header && header != "" && p.last.page == b.Page-1 && (len(lines) == 0 || len(lines) == 1 && !p.statesUnit(lines[0])) && p.last.section == len(p.paths) {
+		lines = slices.Concat(lines, p.last.lines)
+	}
+	// The unit comes first, then what is nearest.
+	var kept []span
+	room := p.maxPlain / 3
+	for _, unit := range []bool{true, false} {
+		for _, line := range lines {
+			if size := cost(text[line.start:line.end]); p.statesUnit(line) == unit && size <= room {
+				kept, room = append(kept, line), room-size
+			}
+		}
+	}
+	slices.SortFunc(kept, func(a, b span) int { return a.start - b.start })
+	p.last = lead{kept, header, b.Page, len(p.paths)}
+	return kept
+}
+
+func (p *packer) statesUnit(s span) bool { return unitPhrase.MatchString(p.doc.Text[s.start:s.end]) }
+
+// leadLine returns the part of a block that belongs to the lead of a table below it, and whether
+// the lead may begin further up.
+func (p *packer) leadLine(b pipeline.Block, adjacent bool) (line span, more bool) {
+	whole := span{b.Start, b.End}
+	text := p.doc.Text[b.Start:b.End]
+	switch {
+	case b.Kind == pipeline.BlockHeading:
+		return whole, true
+	case b.Kind != pipeline.BlockParagraph:
+		return span{}, false
+	case captionStart.MatchString(text) && cost(text) <= p.maxPlain/3:
+		return whole, false
+	case cost(text) <= maxTitleWords*costWord && !strings.ContainsAny(text[len(text)-1:], ".!?"), text[0] == '(' && text[len(text)-1] == ')':
+		return whole, true
+	}
+	all := sentences(p.doc.Text, whole, nil)
+	if n := len(all) - 1; n >= 0 && (p.statesUnit(all[n]) || adjacent && strings.HasSuffix(text, ":")) {
+		return all[n], false
+	}
+	return span{}, false
+}
+
+// addHead registers the lines of a lead that end before an offset, followed by a header, for repetition.
+func (p *packer) addHead(lines []span, before int, header string) int {
+	var text strings.Builder
+	for _, line := range lines {
+		if line.end <= before {
+			text.WriteString(p.doc.Text[line.start:line.end] + "\n")
+		}
+	}
+	if text.WriteString(header); text.Len() == 0 {
+		return 0
+	}
+	p.heads = append(p.heads, repeatedHeader{text: text.String(), cost: cost(text.String())})
+	return len(p.heads) - 1
+}
+
+// addWithLead adds a table so that each of its chunks has its lead.
+func (p *packer) addWithLead(b pipeline.Block, lines []span) {
+	// A chunk that begins within the lead repeats the lines before.
+	for i := len(p.units) - 1; i >= 0 && len(lines) > 0 && p.units[i].start > lines[0].start && p.units[i].page == b.Page && p.units[i].kind != pipeline.BlockTable; i-- {
+		if id := p.addHead(lines, p.units[i].start, ""); p.heads[id].cost+p.units[i].cost <= p.maxPlain {
+			p.units[i].head = id
+		}
+	}
+	id := p.addHead(lines, b.Start, "")
+	if size := cost(p.doc.Text[b.Start:b.End]); size+p.heads[id].cost <= p.maxBlock {
+		p.addUnit(b, span{b.Start, b.End}, size, false).head = id
+		return
+	}
+	p.addTable(b, lines, id)
+}

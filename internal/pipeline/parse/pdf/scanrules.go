@@ -1,0 +1,124 @@
+package pdf
+
+import (
+	"bytes"
+	"image"
+	"image/draw"
+	_ "image/jpeg" // for image.Decode
+	"image/png"
+	"slices"
+)
+
+// scan is a picture for OCR, and the rules that were erased from it. Tesseract takes a ruled table
+// for an illustration, and skips its text.
+type scan struct {
+	data  []byte
+	rules []image.Rectangle
+}
+
+// scanOfFile erases the rules of a PNG or JPEG file. Other files are passed on as they are.
+func scanOfFile(data []byte) (scan, error) {
+	const pageInches = 11
+	c, _, err := image.DecodeConfig(bytes.NewReader(data))
+	if err != nil || c.Width > scanPixels/max(c.Height, 1) {
+		return scan{data: data}, nil
+	}
+	decoded, _, err := image.Decode(bytes.NewReader(data))
+	if err != nil {
+		return scan{data: data}, nil // OCR may still read it, or says why not
+	}
+	grey, ok := decoded.(*image.Gray)
+	if !ok {
+		grey = image.NewGray(decoded.Bounds())
+		for i := range grey.Pix {
+			grey.Pix[i] = 0xFF
+		}
+		draw.Draw(grey, grey.Rect, decoded, grey.Rect.Min, draw.Over)
+	}
+	rules := eraseRules(grey, max(max(c.Width, c.Height)/pageInches, 150))
+	if len(rules) == 0 {
+		return scan{data: data}, nil
+	}
+	data, err = encodeGrey(grey)
+	return scan{data, rules}, err
+}
+
+func encodeGrey(grey *image.Gray) ([]byte, error) {
+	var out bytes.Buffer
+	err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, grey)
+	return out.Bytes(), err
+}
+
+// raster reads a picture by rows or by columns.
+type raster struct {
+	pix           []byte
+	lines, length int // number of rows or columns, and pixels in each
+	across, along int // distances in pix
+}
+
+func (r raster) dark(line, at int) bool {
+	const threshold = 170
+	return line >= 0 && line < r.lines && r.pix[line*r.across+at*r.along] < threshold
+}
+
+// stroke is a run of dark pixels in a row or column.
+type stroke struct{ line, from, to int }
+
+// strokes finds the runs of at least a length that are mostly no thicker than a width.
+func (r raster) strokes(length, width int) (out []stroke) {
+	const step, most = 4, 20_000
+	for line := range r.lines {
+		for at := 0; at < r.length && len(out) < most; at += length / 2 {
+			if !r.dark(line, at) {
+				continue
+			}
+			s := stroke{line, at, at}
+			for s.from > 0 && r.dark(line, s.from-1) {
+				s.from--
+			}
+			for s.to < r.length && r.dark(line, s.to) {
+				s.to++
+			}
+			thin := 0
+			for i := s.from; i < s.to; i += step {
+				if !r.dark(line-width, i) && !r.dark(line+width, i) {
+					thin += step
+				}
+			}
+			if at = max(at, s.to-length/2); s.to-s.from >= length && 3*thin > 2*(s.to-s.from) {
+				out = append(out, s)
+			}
+		}
+	}
+	return out
+}
+
+// erase whitens a stroke and its blurred edges.
+func (r raster) erase(s stroke) {
+	for line := max(s.line-1, 0); line <= min(s.line+1, r.lines-1); line++ {
+		for at := s.from; at < s.to; at++ {
+			r.pix[line*r.across+at*r.along] = 0xFF
+		}
+	}
+}
+
+// eraseRules removes thin lines that are longer than the strokes of letters, and returns them.
+func eraseRules(grey *image.Gray, dpi int) (rules []image.Rectangle) {
+	width, height := grey.Rect.Dx(), grey.Rect.Dy()
+	rows, columns := raster{grey.Pix, height, width, grey.Stride, 1}, raster{grey.Pix, width, height, 1, grey.Stride}
+	across, down := rows.strokes(dpi/3, dpi/35), columns.strokes(dpi/3, dpi/35)
+	// Without a long rule nearby, an upright stroke is part of a large letter.
+	down = slices.DeleteFunc(down, func(s stroke) bool {
+		i, _ := slices.BinarySearchFunc(across, s.from-dpi/10, func(a stroke, line int) int { return a.line - line })
+		return s.to-s.from < dpi && (i == len(across) || across[i].line > s.to+dpi/10)
+	})
+	for _, s := range across {
+		rows.erase(s)
+		rules = append(rules, image.Rect(s.from, s.line, s.to, s.line+1))
+	}
+	for _, s := range down {
+		columns.erase(s)
+		rules = append(rules, image.Rect(s.line, s.from, s.line+1, s.to))
+	}
+	return rules
+}

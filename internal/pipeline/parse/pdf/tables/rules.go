@@ -1,0 +1,131 @@
+package tables
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	touch    = 3   // points between rules that count as connected
+	maxRules = 600 // in each direction, after joining; a page with more is a drawing
+)
+
+// rules are the horizontal and vertical lines of a page, without thickness.
+type rules struct{ across, down []Box }
+
+func newRules(lines []Box) (r rules) {
+	for _, b := range lines {
+		if b.Right-b.Left > b.Top-b.Bottom {
+			r.across = append(r.across, b)
+		} else {
+			r.down = append(r.down, b.flipped())
+		}
+	}
+	r.across, r.down = joined(r.across), joined(r.down)
+	for i, b := range r.down {
+		r.down[i] = b.flipped()
+	}
+	if len(r.across) > maxRules || len(r.down) > maxRules {
+		return rules{}
+	}
+	return r
+}
+
+func (b Box) flipped() Box { return Box{b.Bottom, b.Left, b.Top, b.Right} }
+
+// joined makes one rule of horizontal segments that continue each other.
+func joined(segments []Box) (out []Box) {
+	y := func(b Box) float32 { return (b.Bottom + b.Top) / 2 }
+	slices.SortFunc(segments, func(a, b Box) int { return cmp.Compare(y(a), y(b)) })
+	for from, i := 0, 1; i <= len(segments); i++ {
+		if i < len(segments) && y(segments[i])-y(segments[from]) < 2 {
+			continue
+		}
+		level, at, first := segments[from:i], y(segments[from]), len(out)
+		slices.SortFunc(level, func(a, b Box) int { return cmp.Compare(a.Left, b.Left) })
+		for _, s := range level {
+			if n := len(out) - 1; n >= first && s.Left <= out[n].Right+2 {
+				out[n].Right = max(out[n].Right, s.Right)
+			} else {
+				out = append(out, Box{s.Left, at, s.Right, at})
+			}
+		}
+		from = i
+	}
+	return slices.DeleteFunc(out, func(b Box) bool { return b.Right-b.Left < 2*touch })
+}
+
+func (b Box) touches(c Box) bool {
+	return b.Left <= c.Right+touch && c.Left <= b.Right+touch && b.Bottom <= c.Top+touch && c.Bottom <= b.Top+touch
+}
+
+// frames returns the sets of connected rules that divide an area in both directions, smallest first.
+func (r rules) frames() (out []rules) {
+	across, down := slices.Clone(r.across), slices.Clone(r.down)
+	pull := func(from, to *[]Box, by Box) {
+		*from = slices.DeleteFunc(*from, func(b Box) bool {
+			if b.touches(by) {
+				*to = append(*to, b)
+			}
+			return b.touches(by)
+		})
+	}
+	for len(down) > 0 {
+		frame := rules{down: []Box{down[0]}}
+		down = down[1:]
+		for a, d := 0, 0; a < len(frame.across) || d < len(frame.down); {
+			if d < len(frame.down) {
+				pull(&across, &frame.across, frame.down[d])
+				d++
+			} else {
+				pull(&down, &frame.down, frame.across[a])
+				a++
+			}
+		}
+		if len(frame.across) > 1 && len(frame.inner()) > 0 {
+			out = append(out, frame)
+		}
+	}
+	area := func(r rules) float32 { b := r.box(); return (b.Right - b.Left) * (b.Top - b.Bottom) }
+	slices.SortStableFunc(out, func(a, b rules) int { return cmp.Compare(area(a), area(b)) })
+	return out
+}
+
+func (r rules) box() Box {
+	b := r.down[0]
+	for _, c := range slices.Concat(r.across, r.down) {
+		b = b.with(c)
+	}
+	return b
+}
+
+// inner returns the vertical rules of a frame but for its borders.
+func (r rules) inner() []Box {
+	b := r.box()
+	return slices.DeleteFunc(slices.Clone(r.down), func(v Box) bool { return v.Left < b.Left+2*touch || v.Left > b.Right-2*touch })
+}
+
+// near returns the rules that touch a box.
+func (r rules) near(b Box) rules {
+	far := func(c Box) bool { return !c.touches(b) }
+	return rules{slices.DeleteFunc(slices.Clone(r.across), far), slices.DeleteFunc(slices.Clone(r.down), far)}
+}
+
+// between returns the horizontal rules between two heights.
+func (r rules) between(upper, lower float32) (out []Box) {
+	for _, h := range r.across {
+		if h.Top < upper && h.Top >= lower {
+			out = append(out, h)
+		}
+	}
+	return out
+}
+
+// divides reports whether a vertical rule lies between two positions.
+func (r rules) divides(left, right float32) bool {
+	return slices.ContainsFunc(r.down, func(v Box) bool { return left < v.Left && v.Left < right })
+}
+
+func cross(horizontal []Box, x float32) bool {
+	return slices.ContainsFunc(horizontal, func(h Box) bool { return h.Left <= x && x <= h.Right })
+}
