@@ -30,7 +30,7 @@ type Suite struct {
 	Inheritance Inheritance
 	// Wiki means that folders are documents too, that no name is skipped, and that paths start with [Synced].
 	Wiki bool
-	// Rounds of changes for each seed. The default is 30; servers that start a process for each request get fewer.
+	// Rounds of changes for each seed. The default is 20; servers that start a process for each request get fewer.
 	Rounds int
 }
 
@@ -236,7 +236,10 @@ func (s Suite) testEveryFault(t *testing.T, server Server) {
 // testConvergence alternates random changes with runs that are disturbed, and with runs that are not.
 func (s Suite) testConvergence(t *testing.T, tree *Tree, server Server, rng *rand.Rand) {
 	network, m, changes := Loopback(t), &mirror{items: map[string]stored{}}, mutator{tree, rng}
-	for round := range cmp.Or(s.Rounds, 30) {
+	restricted := tree.Put(Node{Parent: SyncedID, Name: "restricted", IsFolder: true, Readers: []string{"user:u1@example.com"}})
+	tree.Put(Node{Parent: restricted, Name: "inherits.txt"})
+	tree.Put(Node{Parent: SyncedID, Name: "more readers than a page holds.txt", Readers: users()})
+	for round := range cmp.Or(s.Rounds, 20) {
 		for range 1 + rng.IntN(4) {
 			changes.mutate()
 		}

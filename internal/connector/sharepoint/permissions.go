@@ -35,15 +35,17 @@ type permission struct {
 	GrantedToIdentitiesV2 []identitySet
 }
 
+// allowsReading is false for levels such as Limited Access and Restricted View.
+func allowsReading(role string) bool {
+	return slices.Contains([]string{"read", "write", "owner", "sp.owner", "sp.member", "sp.full control"}, role)
+}
+
 // readPermissions returns who may read an item. A sharing link admits only the people that it names,
 // because having a link is not being allowed to find the document.
 func (s *source) readPermissions(ctx context.Context, item string) (readers acl.List, err error) {
 	permissions, err := getAll[permission](ctx, s, item+"/permissions")
 	for _, p := range permissions {
-		reads := slices.ContainsFunc(p.Roles, func(role string) bool {
-			return role == "read" || role == "write" || role == "owner" || role == "sp.full control"
-		})
-		if !reads || !p.ExpirationDateTime.IsZero() && p.ExpirationDateTime.Before(time.Now()) {
+		if !slices.ContainsFunc(p.Roles, allowsReading) || !p.ExpirationDateTime.IsZero() && p.ExpirationDateTime.Before(time.Now()) {
 			continue
 		}
 		if p.GrantedToV2 != nil {

@@ -78,3 +78,28 @@ func TestANextLinkToAnotherHostIsNotFollowed(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestClaimsForOwnersAndForAllInternalUsers(t *testing.T) {
+	network := ct.Loopback(t)
+	c := ct.Open(t, sharepoint.Type(), startFake(t, ct.NewTree()), func(r *http.Request) (*http.Response, error) {
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/permissions"):
+			return ct.Respond(r, http.StatusOK, `{"value": [
+				{"roles": ["owner"], "grantedToV2": {"group": {"id": "g"}, "siteUser": {"loginName": "c:0o.c|federateddirectoryclaimprovider|g_o"}}},
+				{"roles": ["read"], "grantedToV2": {"siteUser": {"loginName": "c:0-.f|rolemanager|spo-grid-all-users/acme"}}}]}`)
+		case r.URL.Path == "/v1.0/groups/g/owners":
+			return ct.Respond(r, http.StatusOK, `{"value": [{"userPrincipalName": "owner@example.com"}]}`)
+		case r.URL.Path == "/v1.0/users" && r.URL.Query().Get("$filter") == "userType eq 'Member'":
+			return ct.Respond(r, http.StatusOK, `{"value": [{"userPrincipalName": "member@example.com"}]}`)
+		}
+		return network(r)
+	})
+	var got []string
+	for _, group := range ct.List(t, c)["readme.txt"].Access.Allow[0] {
+		members, _ := c.(connector.GroupReader).Members(t.Context(), strings.TrimPrefix(group, connector.GroupPrefix))
+		got = append(got, members...)
+	}
+	if fmt.Sprint(got) != "[user:member@example.com user:owner@example.com]" {
+		t.Error(got)
+	}
+}

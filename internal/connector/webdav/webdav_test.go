@@ -113,10 +113,11 @@ func TestDialectsOfServers(t *testing.T) {
 		"other case":          {multistatus(entry("/DAV", collection), entry("/DAV/a.txt", file)), `a.txt "1"`},
 		"no ETag": {multistatus(self, entry("/dav/a.txt", `<D:getcontentlength>5</D:getcontentlength><D:getlastmodified>Thu, 01 Jan 1970 00:01:00 GMT</D:getlastmodified>`)),
 			"a.txt 60-5"},
-		"legacy charset":    {strings.Replace(multistatus(self, entry("/dav/\xfc.txt", file)), "?>", ` encoding="ISO-8859-1"?>`, 1), `ü.txt "1"`},
-		"truncated":         {multistatus(self, `<D:response><D:href>/dav/</D:href><D:status>HTTP/1.1 507 Insufficient Storage</D:status></D:response>`), "CONNECTOR_UNAVAILABLE"},
-		"nothing":           {multistatus(), "CONNECTOR_UNAVAILABLE"},
-		"outside of folder": {multistatus(self, entry("/dav/../etc/a.txt", file)), "CONNECTOR_ADDRESS_WRONG"},
+		"legacy charset":      {strings.Replace(multistatus(self, entry("/dav/\xfc.txt", file)), "?>", ` encoding="ISO-8859-1"?>`, 1), `ü.txt "1"`},
+		"truncated":           {multistatus(self, `<D:response><D:href>/dav/</D:href><D:status>HTTP/1.1 507 Insufficient Storage</D:status></D:response>`), "CONNECTOR_UNAVAILABLE"},
+		"cut between entries": {strings.TrimSuffix(multistatus(self), "</D:multistatus>"), "CONNECTOR_UNAVAILABLE"},
+		"nothing":             {multistatus(), "CONNECTOR_UNAVAILABLE"},
+		"outside of folder":   {multistatus(self, entry("/dav/../etc/a.txt", file)), "CONNECTOR_ADDRESS_WRONG"},
 	} {
 		items, err := list(t, func(string) string { return c.body })
 		if got := strings.Join(items, ",") + string(connector.KindOf(err)); got != c.want {
