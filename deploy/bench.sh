@@ -66,6 +66,7 @@ part p1 gobench "one node, 64-byte calls, medians of $p1_time rounds" ./tools/pe
 part p1 gobench "two nodes over loopback in one process, 64-byte calls, medians of $p1_time rounds" ./tools/peers 'AskRemote_P1' "$p1_time"
 part p2 gobench "calls with and without their audit on the disk, no network; ratio = audited / bare" ./gateway '^BenchmarkAudited$' "$store_time"
 part p2 gobench "one node, no network, JSON, a grain that answers at once; beside the same without the quota check" ./gateway '^BenchmarkUnary_P2$' "$p2_time"
+part p2 gobench "time to an answer's first sentence less one search; ten passages, a model that responds at once" ./cmd/internal/node '^BenchmarkFirstSentence_L3$' 100x
 part p3 gobench "the built-in models, one thread" ./internal/pipeline/embed '^BenchmarkEmbed$' "$p4_time"
 part p3 "$bench" ingest -docs "$p3_docs" -latency-docs "$p3_latency"
 part p4 gobench "10 best, 384 dimensions or 80 words a chunk" ./tools/peers 'P4' "$p4_time"

@@ -3,9 +3,10 @@ package gateway
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/google/uuid"
 
 	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/internal/domain/kb"
@@ -16,14 +17,19 @@ import (
 
 // Answerer writes answers from what a search found.
 type Answerer interface {
+	// Plan derives the queries to search for in addition to the question.
+	Plan(ctx context.Context, req *v1.AskRequest) QueryPlan
 	// Answer tells each statement as soon as it is whole, with the hits that it rests on, from
 	// 1. An error of tell ends the answer, and is returned; others are a *kb.Error, or the
 	// context's.
 	Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit, tell func(text string, hits []int) error) (*v1.AnswerEnd, error)
 }
 
-// longestBefore is how much of the question before is searched for with the next one.
-const longestBefore = 1000
+// QueryPlan lists search queries, and the tokens that an LLM used to write them.
+type QueryPlan struct {
+	Queries                   []string
+	InputTokens, OutputTokens int64
+}
 
 // asking serves granary.v1.AskService.
 type asking struct{ *Gateway }
@@ -49,21 +55,38 @@ func (s asking) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1con
 		return err
 	}
 	defer done()
-	found, err := s.retrieve(ctx, req)
+	return s.answer(ctx, req, send)
+}
+
+// answer retrieves passages, and sends them, the statements and the end.
+func (s asking) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
+	r, err := s.retrieve(ctx, req)
 	if err != nil {
 		return err
 	}
-	if err := send(&v1.AskResponse{Item: &v1.AskResponse_Found{Found: found}}); err != nil {
+	first := &v1.AskResponse{Item: &v1.AskResponse_Found{Found: r.found}, Queries: append([]string{req.GetQuestion()}, r.plan.Queries...)}
+	if req.GetStore() {
+		first.AnswerId = uuid.NewString()
+	}
+	if err := send(first); err != nil {
 		return err
 	}
-	end := nothingFound(found, req.GetAllowDoubtful())
-	if end == nil {
-		end, err = s.cfg.Answers.Answer(ctx, req, found.GetHits(), func(text string, hits []int) error {
-			return send(&v1.AskResponse{Item: &v1.AskResponse_Statement{Statement: statement(text, hits, found.GetHits())}})
+	turn := storedTurn{Question: clipStored(req.GetQuestion())}
+	end := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
+	if hits := r.found.GetHits(); len(hits) > 0 {
+		end, err = s.cfg.Answers.Answer(ctx, req, hits, func(text string, cited []int) error {
+			said := statement(text, cited, hits)
+			turn.add(said)
+			return send(&v1.AskResponse{Item: &v1.AskResponse_Statement{Statement: said}})
 		})
 		if err != nil {
 			return err
 		}
+	}
+	end.InputTokens += r.plan.InputTokens
+	end.OutputTokens += r.plan.OutputTokens
+	if req.GetStore() {
+		s.storeConversation(ctx, req, first.GetAnswerId(), append(r.history, turn))
 	}
 	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})
 }
@@ -76,63 +99,6 @@ func (s asking) noAnswers(ctx context.Context, id string) error {
 	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAnswersNotConfigured,
 		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.").
 		With("setting", "answers.provider")
-}
-
-// retrieve finds what the question is answered from. A question that goes on with the one
-// before may have no word of what it is about, so both together are searched for, too.
-func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (*v1.SearchResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, defaultUnaryTime)
-	defer cancel()
-	search := func(query string) (*v1.SearchResponse, error) {
-		return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), Query: query,
-			Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
-	}
-	found, err := search(req.GetQuestion())
-	if err != nil || len(req.GetHistory()) == 0 {
-		return found, err
-	}
-	before := req.GetHistory()[len(req.GetHistory())-1].GetQuestion()
-	if strings.TrimSpace(before) == "" {
-		return found, nil
-	}
-	before = strings.ToValidUTF8(before[max(0, len(before)-longestBefore):], "")
-	more, err := search(before + "\n" + req.GetQuestion())
-	if err != nil {
-		return nil, err
-	}
-	found.Hits = merged(found.GetHits(), more.GetHits())
-	found.Doubtful = found.GetDoubtful() && more.GetDoubtful()
-	return found, nil
-}
-
-// merged takes hits from both in turn, and as many as the longer one has.
-func merged(a, b []*v1.Hit) []*v1.Hit {
-	most := max(len(a), len(b))
-	seen := make(map[string]bool, most)
-	out := make([]*v1.Hit, 0, most)
-	for i := range most {
-		for _, hits := range [][]*v1.Hit{a, b} {
-			if i >= len(hits) || len(out) == most {
-				continue
-			}
-			if place := fmt.Sprint(hits[i].GetDocument(), " ", hits[i].GetChunk()); !seen[place] {
-				seen[place] = true
-				out = append(out, hits[i])
-			}
-		}
-	}
-	return out
-}
-
-// nothingFound is the end when there is nothing to answer from; nil when there is.
-func nothingFound(found *v1.SearchResponse, doubtful bool) *v1.AnswerEnd {
-	switch {
-	case len(found.GetHits()) == 0:
-		return &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
-	case found.GetDoubtful() && !doubtful:
-		return &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "Only low-confidence passages were found."}
-	}
-	return nil
 }
 
 // statement names the places in documents that a statement rests on.

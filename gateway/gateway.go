@@ -66,6 +66,8 @@ type Config struct {
 	// One tenant has at most AnswersAtOnce written at a time; 0: any number.
 	Answers       Answerer
 	AnswersAtOnce int
+	// Conversations is required with Answers.
+	Conversations Conversations
 
 	// Meters counts the calls of tenants; nil: nobody does.
 	Meters Meters

@@ -2083,7 +2083,8 @@ paths:
 
         Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
         RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
-        (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer.
+        (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
+        (ANSWER_NOT_FOUND) if previousAnswerId is unknown or has expired.
 
         Required role: viewer.
       x-granary-role: viewer
@@ -5453,9 +5454,8 @@ components:
           format: int64
         history:
           description: |-
-            Previous turns of the conversation, oldest first. The previous question is also searched for,
-            so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
-            latest turns as fit.
+            Previous turns of the conversation, oldest first. They turn a follow-up such as "and on
+            Sundays?" into a standalone query. The LLM receives as many of the latest turns as fit.
           type: array
           items:
             $ref: "#/components/schemas/Turn"
@@ -5474,7 +5474,7 @@ components:
           format: int32
           minimum: 0
         allowDoubtful:
-          description: Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
+          description: "Has no effect: the LLM is called whenever there are hits."
           type: boolean
         asOfRevision:
           description: |-
@@ -5486,17 +5486,32 @@ components:
         asUser:
           $ref: "#/components/schemas/EndUser"
           description: Answers from the documents that this user may see, as in SearchRequest.
+        store:
+          description: Stores the conversation for 72 hours, so that previousAnswerId can continue it.
+          type: boolean
+        previousAnswerId:
+          description: "Continues a stored conversation of the same caller: its turns precede those of history."
+          type: string
+          maxLength: 64
     AskResponse:
       description: At most one of `found`, `statement` and `end` is set.
       type: object
       properties:
         found:
           $ref: "#/components/schemas/SearchResponse"
-          description: The hits given to the LLM as context. With a history, they come from two searches.
+          description: The hits given to the LLM as context. They come from up to four searches.
         statement:
           $ref: "#/components/schemas/AnswerStatement"
         end:
           $ref: "#/components/schemas/AnswerEnd"
+        queries:
+          description: "With found only: the queries that were searched for."
+          type: array
+          items:
+            type: string
+        answerId:
+          description: "With found only, if the request sets store: the id to send as previousAnswerId."
+          type: string
     AuditErasure:
       description: A journal that was erased up to a sequence number.
       type: object
@@ -7604,6 +7619,7 @@ components:
                       - ANSWERS_BUSY
                       - ANSWERS_NOT_CONFIGURED
                       - ANSWERS_UNAVAILABLE
+                      - ANSWER_NOT_FOUND
                       - API_CALL_LIMIT
                       - API_KEY_EXISTS
                       - API_KEY_NOT_FOUND

@@ -35,7 +35,7 @@ listed below the answer. If no passage answers the question, the closest matches
 	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
 	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
 	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
-	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "call the LLM even if the search results have low confidence")
+	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
 	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {

@@ -31,7 +31,7 @@ func newAnswers() *Answers {
 	for _, outcome := range []string{AnswerCited, AnswerUncited, AnswerNotFound, AnswerFailed} {
 		a.seconds.WithLabelValues(outcome)
 	}
-	a.count(0, 0)
+	a.AddTokens(0, 0)
 	return a
 }
 
@@ -42,10 +42,11 @@ func (a *Answers) collectors() []prometheus.Collector {
 // Ended counts a question.
 func (a *Answers) Ended(outcome string, took time.Duration, input, output int) {
 	a.seconds.WithLabelValues(outcome).Observe(took.Seconds())
-	a.count(input, output)
+	a.AddTokens(input, output)
 }
 
-func (a *Answers) count(input, output int) {
+// AddTokens counts the tokens of one call of the model.
+func (a *Answers) AddTokens(input, output int) {
 	a.tokens.WithLabelValues("input").Add(float64(max(input, 0)))
 	a.tokens.WithLabelValues("output").Add(float64(max(output, 0)))
 }

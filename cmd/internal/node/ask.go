@@ -37,11 +37,21 @@ type AnswersConfig struct {
 	MaxTokens int `yaml:"max_tokens"`
 	// MaxPromptBytes is how much of passages and conversation the model reads. Default 24 KiB, for Ollama 8 KiB.
 	MaxPromptBytes int `yaml:"max_prompt_bytes"`
+	// Rewrite says what turns follow-ups into standalone queries: model (the default) or rules.
+	Rewrite string `yaml:"rewrite"`
+	// RewriteTimeout is how long the model may take for that before the rules take over. Default 5s.
+	RewriteTimeout time.Duration `yaml:"rewrite_timeout"`
 	// AtOnce is how many answers this node has written at a time, PerTenant how many of them one
 	// tenant may have. Defaults 16 and 4.
 	AtOnce    int `yaml:"at_once"`
 	PerTenant int `yaml:"per_tenant"`
 }
+
+// The values of answers.rewrite.
+const (
+	rewriteByModel = "model"
+	rewriteByRules = "rules"
+)
 
 // answerWait is how long a question waits for its turn.
 const answerWait = 10 * time.Second
@@ -52,6 +62,8 @@ func (c *Completed) defaultAnswers() {
 	a.Silence = cmp.Or(a.Silence, answer.DefaultIdleTimeout)
 	a.MaxTokens = cmp.Or(a.MaxTokens, answer.DefaultMaxTokens)
 	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt(answer.Provider(a.Provider)))
+	a.Rewrite = cmp.Or(a.Rewrite, rewriteByModel)
+	a.RewriteTimeout = cmp.Or(a.RewriteTimeout, answer.DefaultRewriteTimeout)
 	a.AtOnce = cmp.Or(a.AtOnce, 16)
 	a.PerTenant = cmp.Or(a.PerTenant, 4)
 }
@@ -60,6 +72,9 @@ func (c *Completed) checkAnswers() (err error) {
 	a := c.Answers
 	if a.AtOnce < 0 || a.PerTenant < 0 {
 		return configErrorf("answers: values must not be negative")
+	}
+	if a.Rewrite != rewriteByModel && a.Rewrite != rewriteByRules {
+		return configErrorf("answers.rewrite: %q is not one of %s, %s", a.Rewrite, rewriteByModel, rewriteByRules)
 	}
 	if a.Provider == "" {
 		if a.URL != "" || a.Model != "" {
@@ -83,7 +98,8 @@ func (c *Completed) checkAnswers() (err error) {
 func (c *Completed) answerer() answer.Config {
 	a := c.Answers
 	return answer.Config{Provider: answer.Provider(a.Provider), BaseURL: a.URL, Model: a.Model, APIKey: service.Secret(c.answerKey),
-		Timeout: a.Timeout, IdleTimeout: a.Silence, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes}
+		Timeout: a.Timeout, IdleTimeout: a.Silence, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes,
+		RulesOnly: a.Rewrite == rewriteByRules, RewriteTimeout: a.RewriteTimeout}
 }
 
 // numbers are those of the breaker for answers: what is set there wins.
@@ -114,15 +130,27 @@ type answers struct {
 	log    *slog.Logger
 }
 
+func questionOf(req *v1.AskRequest) answer.Question {
+	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens())}
+	for _, t := range req.GetHistory() {
+		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
+	}
+	return q
+}
+
+// Plan implements gateway.Answerer.
+func (a answers) Plan(ctx context.Context, req *v1.AskRequest) gateway.QueryPlan {
+	plan := a.writer.Plan(ctx, questionOf(req))
+	a.count.AddTokens(plan.Input, plan.Output)
+	return gateway.QueryPlan{Queries: plan.Queries, InputTokens: int64(plan.Input), OutputTokens: int64(plan.Output)}
+}
+
 // Answer implements gateway.Answerer.
 func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit, tell func(string, []int) error) (*v1.AnswerEnd, error) {
-	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens())}
+	q := questionOf(req)
 	for _, h := range hits {
 		title := append([]string{cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl())}, h.GetHeadings()...)
 		q.Passages = append(q.Passages, answer.Passage{Title: strings.Join(title, " › "), Text: h.GetText(), URL: h.GetSourceUrl()})
-	}
-	for _, t := range req.GetHistory() {
-		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
 	}
 	began := time.Now()
 	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return tell(s.Text, s.Passages) })

@@ -91,7 +91,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	}
 
 	// What goes on with the question before is found by both.
-	if _, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "And where do I leave mine?", AllowDoubtful: true,
+	if _, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "And where do I leave mine?",
 		History: []*granaryv1.Turn{{Question: "Where are cars parked?", Answer: "Behind the house."}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -99,17 +99,15 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		t.Errorf("the model was told %s", last)
 	}
 
-	// Neither what nothing seems to answer nor what is not there costs the model anything.
+	// Without hits the model is not called. With any, it decides whether they answer the question.
 	asked := len(model.Requests())
-	for _, req := range []*granaryv1.AskRequest{{Question: "Which enzyme splits lactose?"}, {Question: question, Filter: `metadata.team = "none"`}} {
-		req.KnowledgeBase = "handbook"
-		got, err := ask(t.Context(), s.Clients, req)
-		if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND || got.end.GetMessage() == "" || len(got.said) != 0 {
-			t.Errorf("%v: %v, %v", req, got, err)
-		}
+	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question, Filter: `metadata.team = "none"`})
+	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND || got.end.GetMessage() == "" || len(model.Requests()) != asked {
+		t.Errorf("without hits: %v, %v", got, err)
 	}
-	if len(model.Requests()) != asked {
-		t.Error("the model was asked without need")
+	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Which enzyme splits lactose in the office?"})
+	if err != nil || !got.found.GetDoubtful() || len(got.said) == 0 {
+		t.Errorf("with low confidence: %v, %v", got, err)
 	}
 	for text, want := range map[string]granaryv1.AnswerOutcome{"NO_ANSWER": granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "At noon, I guess.": granaryv1.AnswerOutcome_ANSWER_OUTCOME_UNCITED} {
 		model.Say(text)
@@ -171,7 +169,8 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []node.AnswersConfig{{Model: "small"}, {Provider: "openai"}, {Provider: "other", Model: "small"}, {Provider: "ollama", Model: "small", URL: "localhost"},
-		{Provider: "ollama", Model: "small", MaxTokens: -1}, {Provider: "ollama", Model: "small", MaxPromptBytes: 7}, {Provider: "ollama", Model: "small", AtOnce: -1}} {
+		{Provider: "ollama", Model: "small", MaxTokens: -1}, {Provider: "ollama", Model: "small", MaxPromptBytes: 7}, {Provider: "ollama", Model: "small", AtOnce: -1},
+		{Provider: "ollama", Model: "small", Rewrite: "always"}} {
 		if _, err := (node.Config{Dev: true, Answers: c}).Complete(); err == nil || !strings.Contains(err.Error(), "answers") {
 			t.Errorf("%+v: %v", c, err)
 		}

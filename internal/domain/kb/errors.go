@@ -102,6 +102,7 @@ const (
 	ReasonDraftReading          = "DRAFT_READING"
 	ReasonDraftUnreadable       = "DRAFT_SOURCE_UNREADABLE"
 	ReasonAnswersNotConfigured  = "ANSWERS_NOT_CONFIGURED"
+	ReasonAnswerNotFound        = "ANSWER_NOT_FOUND"
 	ReasonAnswersBusy           = "ANSWERS_BUSY"
 	ReasonAnswersUnavailable    = "ANSWERS_UNAVAILABLE"
 

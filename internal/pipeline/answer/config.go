@@ -34,6 +34,8 @@ const (
 	DefaultTimeout     = 5 * time.Minute
 	DefaultIdleTimeout = time.Minute
 	DefaultMaxTokens   = 2048
+
+	DefaultRewriteTimeout = 5 * time.Second
 )
 
 // DefaultMaxPrompt returns the default prompt limit of a provider, in bytes. Ollama's default context
@@ -64,8 +66,11 @@ type Config struct {
 	Timeout     time.Duration // total time limit of an answer
 	IdleTimeout time.Duration // idle timeout, including the time to the first token
 	MaxTokens   int           // maximum answer length
-	MaxPrompt   int           // maximum bytes of passages and history
+	MaxPrompt   int           // maximum bytes of passages, history, style and question
 	Breakers    *breaker.Set  // nil disables the circuit breaker
+
+	RulesOnly      bool          // the model does not rewrite questions
+	RewriteTimeout time.Duration // time limit of a rewrite
 }
 
 // complete validates c, applies defaults, and returns the URLs for completions and for the model list.
@@ -76,6 +81,7 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
+	c.RewriteTimeout = cmp.Or(c.RewriteTimeout, DefaultRewriteTimeout)
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
 	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt(c.Provider))
 	u, err := service.Address(c.BaseURL)
@@ -86,7 +92,7 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 		return c, "", "", errors.New("the URL must not have query parameters")
 	case c.Model == "":
 		return c, "", "", errors.New("model is required")
-	case c.Timeout < 0 || c.IdleTimeout < 0:
+	case c.Timeout < 0 || c.IdleTimeout < 0 || c.RewriteTimeout < 0:
 		return c, "", "", errors.New("timeouts must not be negative")
 	case c.MaxTokens < 1 || c.MaxTokens > maxTokensLimit:
 		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, maxTokensLimit)

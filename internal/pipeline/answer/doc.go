@@ -1,6 +1,6 @@
 // Package answer generates RAG answers: it has an LLM answer a question from retrieved passages,
-// and validates the output. It owns the prompt, and decides which part of the output counts as the
-// answer.
+// and validates the output. It derives the search queries for a question, owns the prompt, and
+// decides which part of the output counts as the answer.
 //
 // Invariants:
 //

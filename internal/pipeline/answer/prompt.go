@@ -41,6 +41,7 @@ const reminder = `Answer the question from the passages above. No passage gives 
 // Shares of the prompt.
 const (
 	historyShare  = 4 // history gets 1/historyShare of the prompt
+	textShare     = 3 // style and question are each clipped to 1/textShare, and passages get at least as much
 	maxTurnBytes  = 1000
 	maxTitleBytes = 300
 )
@@ -56,7 +57,9 @@ type message struct {
 func prompt(q Question, maxBytes int) (messages []message, passages int) {
 	mark := rand.Text()[:12]
 	history := recentHistory(q.History, maxBytes/historyShare)
-	left := maxBytes - len(history)
+	wishes, question := clip(strings.TrimSpace(sanitize(q.Style)), maxBytes/textShare), clipMiddle(strings.TrimSpace(sanitize(q.Text)), maxBytes/textShare)
+	budget := max(maxBytes-len(history)-len(wishes)-len(question), maxBytes/textShare)
+	left := budget
 	var b strings.Builder
 	for i, p := range q.Passages {
 		title, text := sanitizeLine(p.Title, maxTitleBytes), strings.TrimSpace(sanitize(p.Text))
@@ -64,7 +67,7 @@ func prompt(q Question, maxBytes int) (messages []message, passages int) {
 			if i > 0 {
 				break
 			}
-			text = clip(text, maxBytes/2)
+			text = clip(text, min(budget, maxBytes/2))
 		}
 		fmt.Fprintf(&b, "%s passage %d: %s\n%s\n%[1]s end of passage %[2]d\n\n", mark, i+1, title, text)
 		passages++
@@ -75,8 +78,8 @@ func prompt(q Question, maxBytes int) (messages []message, passages int) {
 		}
 	}
 	part("earlier turns", history)
-	part("what the user wishes for the form of answers", strings.TrimSpace(sanitize(q.Style)))
-	part("question", strings.TrimSpace(sanitize(q.Text)))
+	part("what the user wishes for the form of answers", wishes)
+	part("question", question)
 	b.WriteString(reminder)
 	return []message{{"system", fmt.Sprintf(rules, mark)}, {"user", b.String()}}, passages
 }

@@ -74,4 +74,9 @@ func TestL3_PromptsKeepToTheirSize(t *testing.T) {
 			t.Errorf("of at most %d bytes: %d passages, %d bytes", most, given, size)
 		}
 	}
+	q.Style, q.Text = long+long, "First. "+long+long+" Last?"
+	limit := DefaultMaxPrompt(Ollama)
+	if m, _ := prompt(q, limit); len(m[1].Content) > limit*3/2 || !strings.Contains(m[1].Content, "First. ") || !strings.Contains(m[1].Content, " Last?") {
+		t.Errorf("with a long style and question: %d bytes", len(m[1].Content))
+	}
 }

@@ -23,7 +23,8 @@ const decoration = " \t\r\n*_`\"'“”«»."
 type reader struct {
 	check    *checker
 	emit     func(Statement) error
-	maxBytes int // read limit in bytes
+	maxBytes int  // read limit in bytes
+	raw      bool // only collect the output in head
 
 	style    style // of the rest of this output
 	untagged bool  // the output had a closing tag without an opening one
@@ -48,7 +49,9 @@ func (r *reader) add(piece string) error {
 	if r.begun {
 		return r.statements(r.splitter.add(piece))
 	}
-	r.head += piece
+	if r.head += piece; r.raw {
+		return nil
+	}
 	text := strings.TrimLeft(r.head, decoration)
 	const tagBytes = len(" </thinking>")
 	if thought.MatchString(r.head[max(0, len(r.head)-len(piece)-tagBytes):]) {
@@ -83,6 +86,9 @@ func (r *reader) mayBeReasoning() bool {
 
 // end processes the remaining output after the model has finished.
 func (r *reader) end() error {
+	if r.raw {
+		return nil
+	}
 	if !r.begun && !thinking.MatchString(strings.TrimLeft(r.head, decoration)) {
 		r.splitter.rest = strings.TrimLeft(r.head, " \t\r\n")
 	}

@@ -38,7 +38,7 @@ func sanitize(text string) string {
 
 // sanitizeLine returns the sanitized text on one line of at most n bytes.
 func sanitizeLine(text string, n int) string {
-	return clip(strings.Join(strings.Fields(sanitize(clip(text, 4*n))), " "), n)
+	return clip(oneLine(sanitize(clip(text, 4*n))), n)
 }
 
 // clip truncates text to at most n bytes at a rune boundary.
@@ -47,4 +47,12 @@ func clip(text string, n int) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:max(n, 0)], "")
+}
+
+// clipMiddle shortens text to about n bytes. It keeps both ends, because a question may precede or follow pasted text.
+func clipMiddle(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	return clip(text, n/2) + " … " + strings.ToValidUTF8(text[len(text)-n/2:], "")
 }

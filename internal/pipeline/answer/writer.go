@@ -23,6 +23,7 @@ type Writer struct {
 	variant      atomic.Int32 // index of the request variant that the service accepts
 	variantKnown atomic.Bool  // the service has accepted that variant
 	style        atomic.Int32 // how the model marks its reasoning
+	slowRewrites slowStreak
 }
 
 // New checks the configuration; it does not call the service.

@@ -89,23 +89,26 @@ type AskRequest struct {
 	// A filter expression, as in SearchRequest.
 	Filter      string `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
 	MinRevision int64  `protobuf:"varint,5,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
-	// Previous turns of the conversation, oldest first. The previous question is also searched for,
-	// so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
-	// latest turns as fit.
+	// Previous turns of the conversation, oldest first. They turn a follow-up such as "and on
+	// Sundays?" into a standalone query. The LLM receives as many of the latest turns as fit.
 	History []*Turn `protobuf:"bytes,6,rep,name=history,proto3" json:"history,omitempty"`
 	// Instructions for the style of the answer, such as its length or tone.
 	Style string `protobuf:"bytes,7,opt,name=style,proto3" json:"style,omitempty"`
 	// Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
 	// default.
 	MaxTokens int32 `protobuf:"varint,8,opt,name=max_tokens,json=maxTokens,proto3" json:"max_tokens,omitempty"`
-	// Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
+	// Has no effect: the LLM is called whenever there are hits.
 	AllowDoubtful bool `protobuf:"varint,9,opt,name=allow_doubtful,json=allowDoubtful,proto3" json:"allow_doubtful,omitempty"`
 	// Point-in-time search, as in SearchRequest.
 	AsOfRevision int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
 	// Answers from the documents that this user may see, as in SearchRequest.
-	AsUser        *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AsUser *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	// Stores the conversation for 72 hours, so that previous_answer_id can continue it.
+	Store bool `protobuf:"varint,130,opt,name=store,proto3" json:"store,omitempty"`
+	// Continues a stored conversation of the same caller: its turns precede those of history.
+	PreviousAnswerId string `protobuf:"bytes,131,opt,name=previous_answer_id,json=previousAnswerId,proto3" json:"previous_answer_id,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *AskRequest) Reset() {
@@ -215,6 +218,20 @@ func (x *AskRequest) GetAsUser() *EndUser {
 	return nil
 }
 
+func (x *AskRequest) GetStore() bool {
+	if x != nil {
+		return x.Store
+	}
+	return false
+}
+
+func (x *AskRequest) GetPreviousAnswerId() string {
+	if x != nil {
+		return x.PreviousAnswerId
+	}
+	return ""
+}
+
 // One turn of a conversation: a question and its answer.
 type Turn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -275,7 +292,11 @@ type AskResponse struct {
 	//	*AskResponse_Found
 	//	*AskResponse_Statement
 	//	*AskResponse_End
-	Item          isAskResponse_Item `protobuf_oneof:"item"`
+	Item isAskResponse_Item `protobuf_oneof:"item"`
+	// With found only: the queries that were searched for.
+	Queries []string `protobuf:"bytes,130,rep,name=queries,proto3" json:"queries,omitempty"`
+	// With found only, if the request sets store: the id to send as previous_answer_id.
+	AnswerId      string `protobuf:"bytes,131,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,12 +365,26 @@ func (x *AskResponse) GetEnd() *AnswerEnd {
 	return nil
 }
 
+func (x *AskResponse) GetQueries() []string {
+	if x != nil {
+		return x.Queries
+	}
+	return nil
+}
+
+func (x *AskResponse) GetAnswerId() string {
+	if x != nil {
+		return x.AnswerId
+	}
+	return ""
+}
+
 type isAskResponse_Item interface {
 	isAskResponse_Item()
 }
 
 type AskResponse_Found struct {
-	// The hits given to the LLM as context. With a history, they come from two searches.
+	// The hits given to the LLM as context. They come from up to four searches.
 	Found *SearchResponse `protobuf:"bytes,1,opt,name=found,proto3,oneof"`
 }
 
@@ -614,7 +649,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xa5\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf4\x04\n" +
 	"\n" +
 	"AskRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12&\n" +
@@ -630,14 +665,18 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x0eallow_doubtful\x18\t \x01(\bR\rallowDoubtful\x12-\n" +
 	"\x0eas_of_revision\x18\n" +
 	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\x12,\n" +
-	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"P\n" +
+	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12\x15\n" +
+	"\x05store\x18\x82\x01 \x01(\bR\x05store\x126\n" +
+	"\x12previous_answer_id\x18\x83\x01 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10previousAnswerId\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xb1\x01\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xea\x01\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
-	"\x03end\x18\x03 \x01(\v2\x15.granary.v1.AnswerEndH\x00R\x03endB\x06\n" +
+	"\x03end\x18\x03 \x01(\v2\x15.granary.v1.AnswerEndH\x00R\x03end\x12\x19\n" +
+	"\aqueries\x18\x82\x01 \x03(\tR\aqueries\x12\x1c\n" +
+	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerIdB\x06\n" +
 	"\x04item\"s\n" +
 	"\x0fAnswerStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x122\n" +

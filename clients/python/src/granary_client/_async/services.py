@@ -958,7 +958,8 @@ class AskService:
         `found`, continues with each statement as soon as it is complete, and closes with `end`.
         Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
         RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
-        (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer.
+        (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
+        (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired.
         """
         return self._connection.receive("granary.v1.AskService/Ask", request, v1.AskResponse, silence)
 

@@ -32,21 +32,24 @@ class AskRequest(Message):
     # A filter expression, as in SearchRequest.
     filter: str = ""
     min_revision: int = 0
-    # Previous turns of the conversation, oldest first. The previous question is also searched for,
-    # so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
-    # latest turns as fit.
+    # Previous turns of the conversation, oldest first. They turn a follow-up such as "and on
+    # Sundays?" into a standalone query. The LLM receives as many of the latest turns as fit.
     history: list[Turn] = []
     # Instructions for the style of the answer, such as its length or tone.
     style: str = ""
     # Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
     # default.
     max_tokens: int = 0
-    # Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
+    # Has no effect: the LLM is called whenever there are hits.
     allow_doubtful: bool = False
     # Point-in-time search, as in SearchRequest.
     as_of_revision: int = 0
     # Answers from the documents that this user may see, as in SearchRequest.
     as_user: EndUser | None = None
+    # Stores the conversation for 72 hours, so that previous_answer_id can continue it.
+    store: bool = False
+    # Continues a stored conversation of the same caller: its turns precede those of history.
+    previous_answer_id: str = ""
 
 
 class Turn(Message):
@@ -59,10 +62,14 @@ class Turn(Message):
 class AskResponse(Message):
     """The response of the method with this name."""
 
-    # The hits given to the LLM as context. With a history, they come from two searches.
+    # The hits given to the LLM as context. They come from up to four searches.
     found: SearchResponse | None = None
     statement: AnswerStatement | None = None
     end: AnswerEnd | None = None
+    # With found only: the queries that were searched for.
+    queries: list[str] = []
+    # With found only, if the request sets store: the id to send as previous_answer_id.
+    answer_id: str = ""
 
 
 class AnswerStatement(Message):

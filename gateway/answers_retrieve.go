@@ -1,0 +1,74 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// retrieval is what a question is answered from.
+type retrieval struct {
+	found   *v1.SearchResponse
+	history []storedTurn // the stored turns and those of the request
+	plan    QueryPlan
+}
+
+// retrieve searches for a question and for the queries that are derived from it. The question goes
+// first, so that a request that may not search, or has a bad filter, costs no call of the LLM.
+// It completes the history of req with the stored conversation.
+func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieval, err error) {
+	if out.found, err = s.search(ctx, req, req.GetQuestion(), false); err != nil {
+		return out, err
+	}
+	if out.history, err = s.loadConversation(ctx, req); err != nil {
+		return out, err
+	}
+	req.History = nil
+	for _, t := range out.history {
+		req.History = append(req.History, &v1.Turn{Question: t.Question, Answer: t.Answer})
+	}
+	out.plan = s.cfg.Answers.Plan(ctx, req)
+	lists := [][]*v1.Hit{out.found.GetHits()}
+	for _, query := range out.plan.Queries {
+		more, err := s.search(ctx, req, query, true)
+		if err != nil {
+			return out, err
+		}
+		lists = append(lists, more.GetHits())
+		out.found.Doubtful = out.found.GetDoubtful() && more.GetDoubtful()
+	}
+	out.found.Hits = interleave(lists)
+	return out, nil
+}
+
+// search runs one search of a question. Derived queries are trials: analytics count each question once.
+func (s asking) search(ctx context.Context, req *v1.AskRequest, query string, derived bool) (*v1.SearchResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, defaultUnaryTime)
+	defer cancel()
+	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), Query: query, Trial: derived,
+		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
+}
+
+// interleave takes hits from all lists in turn, so that each query's best hits reach the LLM. It
+// returns as many as the longest list has.
+func interleave(lists [][]*v1.Hit) []*v1.Hit {
+	limit := 0
+	for _, hits := range lists {
+		limit = max(limit, len(hits))
+	}
+	seen := make(map[string]bool, limit)
+	out := make([]*v1.Hit, 0, limit)
+	for rank := range limit {
+		for _, hits := range lists {
+			if rank >= len(hits) || len(out) == limit {
+				continue
+			}
+			if key := fmt.Sprint(hits[rank].GetDocument(), " ", hits[rank].GetChunk()); !seen[key] {
+				seen[key] = true
+				out = append(out, hits[rank])
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,101 @@
+package answer
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+)
+
+// conversation returns the last question, with the others as its history.
+func conversation(questions ...string) Question {
+	q := Question{Text: questions[len(questions)-1]}
+	for _, earlier := range questions[:len(questions)-1] {
+		q.History = append(q.History, Turn{earlier, "It is so."})
+	}
+	return q
+}
+
+func TestL3_RulesDeriveQueries(t *testing.T) {
+	for _, c := range []struct{ questions, want string }{
+		{"When is the office open?", ""},
+		{"Thanks!", ""},
+		{"Is salt and pepper free?", ""},
+		{"Is it open between 8 and 9?", ""},
+		{"Hello, sorry for the noise. Could you please tell me where visitors park? Thank you very much!", "where visitors park?"},
+		{"When does the canteen open?|And on Sundays?", "When does the canteen open? And on Sundays?"},
+		{"Who runs the old gym?|When does the canteen open?|On Monday?|And Friday?|And Sunday?",
+			"When does the canteen open? And Friday? And Sunday?|When does the canteen open? And Sunday?"},
+		{"食堂は何時に開きますか？|月曜日は？|日曜日は？", "食堂は何時に開きますか？ 月曜日は？ 日曜日は？|食堂は何時に開きますか？ 日曜日は？"},
+		{"Where do I park? Who has the key?", "Where do I park|Who has the key?"},
+		{"Where do I park, and who has the key?", "Where do I park|who has the key?"},
+		{"What is the difference between sick leave and parental leave?", "sick leave|parental leave?"},
+		{"A? B? C? D? E?", "A|B|C"},
+	} {
+		if got := strings.Join(ruleQueries(conversation(strings.Split(c.questions, "|")...)), "|"); got != c.want {
+			t.Errorf("%s: %q, want %q", c.questions, got, c.want)
+		}
+	}
+}
+
+func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
+	const byRules = "When does the canteen open? And on Sundays?"
+	q := conversation("When does the canteen open?", "And on Sundays?")
+	s := answertest.Start(t, "")
+	w := writer(t, s, func(c *Config) { c.RewriteTimeout = time.Hour })
+	for output, want := range map[string][]string{
+		`["canteen hours on Sundays"]`:                     {"canteen hours on Sundays", byRules},
+		"```json\n{\"queries\": [\"a\", \"\", \"A!\"]}```": {"a", byRules},
+		`Perhaps ["x"].</think>["a", "b", "c", "d"]`:       {"a", "b", "c"},
+		`<think>Perhaps ["x"]`:                             {byRules},
+		"It opens at nine [1].":                            {byRules},
+		`["a", `:                                           {byRules},
+	} {
+		s.Say(output)
+		if plan := w.Plan(t.Context(), q); !slices.Equal(plan.Queries, want) || plan.Output != 12 {
+			t.Errorf("%s: %+v, want %q", output, plan, want)
+		}
+	}
+	if prompt := s.Requests()[0].Prompt(); !strings.Contains(prompt, "Question: When does the canteen open?") || !strings.Contains(prompt, "Last question: And on Sundays?") {
+		t.Errorf("the prompt is %s", prompt)
+	}
+
+	calls := len(s.Requests())
+	w.Plan(t.Context(), conversation("When does the canteen open?"))
+	writer(t, s, func(c *Config) { c.RulesOnly = true }).Plan(t.Context(), q)
+	if len(s.Requests()) != calls {
+		t.Error("the model was called for a plain question, or with RulesOnly")
+	}
+
+	// A model that keeps running out of tokens is left alone.
+	s.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+		answertest.Begin(w)
+		answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"length"}]}`)
+	})
+	for range maxSlowRewrites + 2 {
+		if plan := w.Plan(t.Context(), q); !slices.Equal(plan.Queries, []string{byRules}) {
+			t.Errorf("out of tokens: %q", plan.Queries)
+		}
+	}
+	if got := len(s.Requests()) - calls; got != maxSlowRewrites {
+		t.Errorf("%d calls of a model that runs out of tokens", got)
+	}
+
+	s.SetHandler(func(_ http.ResponseWriter, r *http.Request, _ answertest.Request) { <-r.Context().Done() })
+	if plan := writer(t, s, func(c *Config) { c.RewriteTimeout = time.Millisecond }).Plan(t.Context(), q); !slices.Equal(plan.Queries, []string{byRules}) {
+		t.Errorf("a model that stalls: %q", plan.Queries)
+	}
+}
+
+func FuzzQueries(f *testing.F) {
+	f.Add("Hi! Compare a with b? And how？c", "And d?", `</think>["e"]`)
+	f.Fuzz(func(t *testing.T, question, earlier, output string) {
+		queries := distinctQueries(question, append(ruleQueries(conversation(earlier, question)), parseQueries(output)...))
+		if len(queries) > MaxQueries || slices.ContainsFunc(queries, func(q string) bool { return q == "" || len(q) > 4*maxQueryBytes }) {
+			t.Errorf("%q", queries)
+		}
+	})
+}
