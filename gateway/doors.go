@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/mcp"
 	"granary.dev/granary/gateway/openai"
 	"granary.dev/granary/gateway/openai/chat"
+	"granary.dev/granary/gateway/openai/responses"
 )
 
 // doors are the other protocols that this server speaks. Their calls go through the API, as
@@ -20,6 +21,7 @@ func (g *Gateway) doors() []inside.Door {
 		dify.Door(),
 		openai.Door(),
 		chat.Door(g.cfg.PublicURL),
+		responses.Door(),
 		mcp.Door(mcp.Config{Version: g.cfg.Version, PublicURL: g.cfg.PublicURL, OriginAllowed: g.originAllowed,
 			Issuers: g.cfg.Issuers, Scopes: g.cfg.Scopes, Logger: g.log}),
 	}

@@ -118,7 +118,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 // elsewhere are the calls below /v1 that have doors of their own.
-var elsewhere = []string{"GET /v1/models", "POST /v1/chat/completions"}
+var elsewhere = []string{"GET /v1/models", "POST /v1/chat/completions", "POST /v1/responses"}
 
 // unknown answers for all that is not there, with what is.
 func (s *server) unknown(_ http.ResponseWriter, r *http.Request) (any, error) {

@@ -41,14 +41,16 @@ type searchRequest struct {
 	Filters *filter `json:"filters"`
 	Most    *int32  `json:"max_num_results"`
 	Rewrite bool    `json:"rewrite_query"` // questions are understood as they are asked
-	Ranking struct {
-		Ranker    string  `json:"ranker"`
-		Threshold float64 `json:"score_threshold"`
-		Hybrid    *struct {
-			Embedding float64 `json:"embedding_weight"`
-			Text      float64 `json:"text_weight"`
-		} `json:"hybrid_search"`
-	} `json:"ranking_options"`
+	Ranking ranking `json:"ranking_options"`
+}
+
+type ranking struct {
+	Ranker    string  `json:"ranker"`
+	Threshold float64 `json:"score_threshold"`
+	Hybrid    *struct {
+		Embedding float64 `json:"embedding_weight"`
+		Text      float64 `json:"text_weight"`
+	} `json:"hybrid_search"`
 }
 
 // retrieval are the settings of a search. Scores are to be from 0 to 1, and comparable with a

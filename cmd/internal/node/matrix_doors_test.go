@@ -25,6 +25,7 @@ var doorRows = []struct{ method, path, body string }{
 	{http.MethodGet, "/v1/vector_stores/vs_plans/files/road-map", ``},
 	{http.MethodGet, "/v1/vector_stores/vs_plans/files/road-map/content", ``},
 	{http.MethodPost, "/v1/vector_stores/vs_plans/files/road-map", `{"attributes":{"year":2027}}`},
+	{http.MethodPost, "/v1/responses", `{"model":"any","input":"What is planned?","tools":[{"type":"file_search","vector_store_ids":["vs_plans"]}]}`},
 	{http.MethodGet, "/v1/models", ``},
 	{http.MethodGet, "/v1/models/plans", ``},
 	{http.MethodPost, "/v1/chat/completions", `{"model":"plans","messages":[{"role":"user","content":"What is planned?"}]}`},

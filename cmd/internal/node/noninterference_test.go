@@ -258,6 +258,7 @@ func writeVariants(w *world) []proto.Message {
 var routeBodies = map[string]string{
 	"POST /dify/retrieval":                                       `{"knowledge_id":"plans","query":"road map zanzibar","retrieval_setting":{"top_k":3,"score_threshold":0}}`,
 	"POST /v1/chat/completions":                                  `{"model":"plans","messages":[{"role":"user","content":"road map zanzibar"}]}`,
+	"POST /v1/responses":                                         `{"model":"any","input":"road map zanzibar","include":["file_search_call.results"],"tools":[{"type":"file_search","vector_store_ids":["vs_plans"]}]}`,
 	"POST /v1/vector_stores/{store}/search":                      `{"query":"road map zanzibar"}`,
 	"POST /v1/vector_stores/{store}":                             `{"metadata":{"floor":"2"}}`,
 	"POST /v1/vector_stores/{store}/files":                       `{"file_id":"{file}"}`,

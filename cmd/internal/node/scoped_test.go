@@ -72,7 +72,7 @@ func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
 	}
 	for _, row := range doorRows {
 		want := "403"
-		if strings.HasPrefix(row.path, "/mcp") || slices.Contains([]string{"/dify/retrieval", "/v1/chat/completions", "/v1/vector_stores/vs_plans/search"}, row.path) ||
+		if strings.HasPrefix(row.path, "/mcp") || slices.Contains([]string{"/dify/retrieval", "/v1/chat/completions", "/v1/responses", "/v1/vector_stores/vs_plans/search"}, row.path) ||
 			row.method == http.MethodGet && strings.Contains(row.path, "/files/road-map") {
 			want = "200"
 		}

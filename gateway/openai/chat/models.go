@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -16,8 +17,7 @@ import (
 // Door serves the routes. publicURL is that of the gateway.
 func Door(publicURL string) inside.Door {
 	return inside.Door{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
-		s := server{ask: granaryv1connect.NewAskServiceClient(api), kbs: granaryv1connect.NewKnowledgeBaseServiceClient(api),
-			access: granaryv1connect.NewAccessServiceClient(api), publicURL: publicURL}
+		s := server{api: conversation.NewAPI(api), kbs: granaryv1connect.NewKnowledgeBaseServiceClient(api), publicURL: publicURL}
 		return map[string]http.Handler{
 			"GET /v1/models":            http.HandlerFunc(s.models),
 			"GET /v1/models/{model}":    http.HandlerFunc(s.model),
@@ -27,9 +27,8 @@ func Door(publicURL string) inside.Door {
 }
 
 type server struct {
-	ask    granaryv1connect.AskServiceClient
-	kbs    granaryv1connect.KnowledgeBaseServiceClient
-	access granaryv1connect.AccessServiceClient
+	api conversation.API
+	kbs granaryv1connect.KnowledgeBaseServiceClient
 
 	publicURL string
 }

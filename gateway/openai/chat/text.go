@@ -7,11 +7,9 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/openai/conversation"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
-
-// sourcesHead begins the end of a text, where its sources are.
-const sourcesHead = "\n\n**Sources**\n\n"
 
 // nearest is how many hits are named when none is an answer.
 const nearest = 5
@@ -114,7 +112,7 @@ func (t *text) end(e *v1.AnswerEnd) string {
 	if len(t.sources) == 0 {
 		return out
 	}
-	out += sourcesHead
+	out += conversation.SourcesHeading
 	for i, s := range t.sources {
 		p := s.Metadata[0]
 		name := escaped(strings.Join(append([]string{p.Name}, p.Headings...), " › "))

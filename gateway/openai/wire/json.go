@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,15 +28,20 @@ func Answer(w http.ResponseWriter, status int, v any) {
 // Read reads the JSON of a request into a struct, whatever its type is said to be; an empty
 // body is an empty object. A field that the struct does not have is an error: were a filter
 // ignored for a slip in its name, more would be found than was asked for.
-func Read(w http.ResponseWriter, r *http.Request, into any) error { return read(w, r, into, true) }
-
-// ReadKnown is [Read] that ignores fields which the struct does not have.
-func ReadKnown(w http.ResponseWriter, r *http.Request, into any) error {
-	return read(w, r, into, false)
+func Read(w http.ResponseWriter, r *http.Request, into any) error {
+	return read(http.MaxBytesReader(w, r.Body, MaxBody), into, true)
 }
 
-func read(w http.ResponseWriter, r *http.Request, into any, strict bool) error {
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, MaxBody))
+// ReadKnown is [Read] that ignores fields which the struct does not have, and reads up to maxBytes.
+func ReadKnown(w http.ResponseWriter, r *http.Request, into any, maxBytes int64) error {
+	return read(http.MaxBytesReader(w, r.Body, maxBytes), into, false)
+}
+
+// Decode is [Read] for a part of a body.
+func Decode(data []byte, into any) error { return read(bytes.NewReader(data), into, true) }
+
+func read(body io.Reader, into any, strict bool) error {
+	d := json.NewDecoder(body)
 	if strict {
 		d.DisallowUnknownFields()
 	}
@@ -54,8 +60,8 @@ func read(w http.ResponseWriter, r *http.Request, into any, strict bool) error {
 
 // problemOf says what is wrong with JSON, without what is in it.
 func problemOf(err error) *Error {
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		e := Invalid("", fmt.Sprintf("The body is larger than %d bytes.", MaxBody))
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		e := Invalid("", fmt.Sprintf("The body is larger than %d bytes.", large.Limit))
 		e.Status = http.StatusRequestEntityTooLarge
 		return e
 	}

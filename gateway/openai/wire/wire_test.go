@@ -89,7 +89,7 @@ func TestL1_BodiesThatAreWrongSayWhere(t *testing.T) {
 	}
 	r := httptest.NewRequest(http.MethodPost, "/v1/x", strings.NewReader(`{"other":1,"limit":2}`))
 	var got request
-	if err := wire.ReadKnown(httptest.NewRecorder(), r, &got); err != nil || got.Limit != 2 {
+	if err := wire.ReadKnown(httptest.NewRecorder(), r, &got, wire.MaxBody); err != nil || got.Limit != 2 {
 		t.Errorf("%v %+v", err, got)
 	}
 }

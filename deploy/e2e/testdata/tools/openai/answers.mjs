@@ -14,3 +14,16 @@ for await (const chunk of await client.chat.completions.create({ model: 'handboo
 }
 assert.equal(text, whole.choices[0].message.content);
 await assert.rejects(client.chat.completions.create({ model: 'none', messages }), OpenAI.NotFoundError);
+
+const tools = [{ type: 'file_search', vector_store_ids: ['vs_handbook'] }];
+const first = await client.responses.create({ model: 'gpt-4.1', input: messages, tools });
+assert.equal(first.output_text, 'It lasts twelve weeks. Enjoy it.');
+assert.match(first.output[1].content[0].annotations[0].filename, /leave\.md$/);
+
+const stream = client.responses.stream({ model: 'gpt-4.1', input: 'And abroad?', tools, previous_response_id: first.id });
+let snapshot = '';
+stream.on('response.output_text.delta', (event) => (snapshot = event.snapshot));
+const second = await stream.finalResponse();
+assert.equal(snapshot, first.output_text);
+assert.ok(second.output[0].queries.includes('How long is parental leave? And abroad?'));
+await assert.rejects(client.responses.create({ model: 'gpt-4.1', input: 'When?', tools, previous_response_id: 'resp_none' }), OpenAI.NotFoundError);

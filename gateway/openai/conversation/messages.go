@@ -1,0 +1,141 @@
+// Package conversation has what chat completions and responses share: it turns OpenAI's messages
+// into a question for the API, and relays the answer as server-sent events.
+//
+// Invariant: nothing in an earlier turn fails a request. Front ends resend the whole chat, so one
+// rejected picture or oversized message would break it for good.
+package conversation
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"granary.dev/granary/gateway/openai/wire"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// SourcesHeading starts the list of sources at the end of a chat completion.
+const SourcesHeading = "\n\n**Sources**\n\n"
+
+// Limits of AskRequest's question and style, and of the history that is passed on.
+const (
+	maxTextBytes = 8192
+	maxTurnBytes = 2048
+	maxTurns     = 200
+)
+
+// Message is a message of a chat. Other items, such as tool calls, have no role that counts.
+type Message struct {
+	Role    string  `json:"role"`
+	Content Content `json:"content"`
+}
+
+// Content is the text of a message, given as a string or in parts.
+type Content struct {
+	Text        string
+	unsupported string // the type of a part that is not text
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *Content) UnmarshalJSON(data []byte) error {
+	if !bytes.HasPrefix(data, []byte("[")) {
+		return json.Unmarshal(data, &c.Text)
+	}
+	var parts []struct{ Type, Text string }
+	if err := json.Unmarshal(data, &parts); err != nil {
+		return err
+	}
+	var texts []string
+	for _, p := range parts {
+		switch p.Type {
+		case "text", "input_text", "output_text":
+			texts = append(texts, p.Text)
+		default:
+			c.unsupported = "'" + clip(p.Type, 40) + "'"
+		}
+	}
+	c.Text = strings.Join(texts, "\n")
+	return nil
+}
+
+// NewRequest returns the request for the last question of a chat. options holds further fields of
+// AskRequest, and param names the messages in errors.
+func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.AskRequest, error) {
+	out := &v1.AskRequest{}
+	if len(options) > 0 {
+		if err := protojson.Unmarshal(options, out); err != nil {
+			return nil, wire.Invalid("granary", "'granary' must contain only fields of AskRequest, such as filter and retrieval.")
+		}
+	}
+	style := []string{out.GetStyle()}
+	var dialog []Message
+	for _, m := range messages {
+		switch m.Role {
+		case "system", "developer":
+			style = append(style, m.Content.Text)
+		case "user", "assistant":
+			dialog = append(dialog, m)
+		}
+	}
+	if len(dialog) == 0 || dialog[len(dialog)-1].Role != "user" {
+		return nil, wire.Invalid(param, "The last message must be a user message with the question.")
+	}
+	if kind := dialog[len(dialog)-1].Content.unsupported; kind != "" {
+		return nil, wire.Invalid(param, "The question must be text only, but has content of type "+kind+".")
+	}
+	turns := turnsOf(dialog)
+	out.Style = clip(strings.TrimSpace(strings.Join(style, "\n")), maxTextBytes)
+	out.Question, out.History = turns[len(turns)-1].GetQuestion(), turns[:len(turns)-1]
+	if strings.TrimSpace(out.GetQuestion()) == "" {
+		return nil, wire.Invalid(param, "The question must not be empty.")
+	}
+	for _, t := range out.GetHistory() {
+		t.Question = clipMiddle(t.GetQuestion(), maxTurnBytes)
+	}
+	return out, nil
+}
+
+// turnsOf pairs the latest questions with their answers. Consecutive messages of one role are joined.
+func turnsOf(dialog []Message) (turns []*v1.Turn) {
+	dialog = dialog[max(0, len(dialog)-2*maxTurns):] // each turn but the last has at least two
+	for i, m := range dialog {
+		switch last := len(turns) - 1; {
+		case m.Role == "user" && i > 0 && dialog[i-1].Role == "user":
+			turns[last].Question = clipMiddle(turns[last].GetQuestion()+"\n"+withoutAttachments(m.Content.Text), maxTextBytes)
+		case m.Role == "user":
+			turns = append(turns, &v1.Turn{Question: clipMiddle(withoutAttachments(m.Content.Text), maxTextBytes)})
+		case last >= 0:
+			answer, _, _ := strings.Cut(m.Content.Text, SourcesHeading)
+			turns[last].Answer = clip(turns[last].GetAnswer()+answer, maxTurnBytes)
+		}
+	}
+	return turns
+}
+
+// withoutAttachments returns the user's own words from a message that Open WebUI has prefixed with
+// a prompt template and the text of attached files.
+func withoutAttachments(text string) string {
+	const end = "</context>"
+	at := strings.LastIndex(text, end)
+	if at < 0 || !strings.HasPrefix(text, "### Task:") {
+		return text
+	}
+	rest := text[at+len(end):]
+	if _, query, tagged := strings.Cut(rest, "<user_query>"); tagged { // older templates
+		rest, _, _ = strings.Cut(query, "</user_query>")
+	}
+	return strings.TrimSpace(rest)
+}
+
+// clip truncates text to at most n bytes at a rune boundary.
+func clip(text string, n int) string { return strings.ToValidUTF8(text[:min(len(text), n)], "") }
+
+// clipMiddle shortens text to at most n bytes. It keeps both ends, because a question may precede or follow pasted text.
+func clipMiddle(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	return clip(text, n/2-1) + "\n" + strings.ToValidUTF8(text[len(text)-n/2:], "")
+}

@@ -1,0 +1,181 @@
+package conversation
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/openai/wire"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+const (
+	// heartbeat is the interval of comments in a quiet stream: proxies close idle connections.
+	heartbeat = 15 * time.Second
+	// writeTimeout is the longest pause of a client while it receives.
+	writeTimeout = 30 * time.Second
+	// maxBody leaves room for the pictures that front ends resend with every question.
+	maxBody = 32 << 20
+)
+
+// API asks questions as the caller of an HTTP request.
+type API struct {
+	ask    granaryv1connect.AskServiceClient
+	access granaryv1connect.AccessServiceClient
+}
+
+// NewAPI returns an API that calls through client.
+func NewAPI(client *connect.Client) API {
+	return API{granaryv1connect.NewAskServiceClient(client), granaryv1connect.NewAccessServiceClient(client)}
+}
+
+// Read decodes a request's body, and ignores unknown fields. Only an authenticated caller can send a large one.
+func (a API) Read(w http.ResponseWriter, r *http.Request, into any) error {
+	if r.ContentLength >= 0 && r.ContentLength <= wire.MaxBody {
+		return wire.ReadKnown(w, r, into, wire.MaxBody)
+	}
+	if _, err := a.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {
+		return err
+	}
+	return wire.ReadKnown(w, r, into, maxBody)
+}
+
+// Reject reports an invalid request. A caller without a valid credential learns only that.
+func (a API) Reject(w http.ResponseWriter, r *http.Request, err error) {
+	if wire.ErrorOf(err).Own {
+		if _, denied := a.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); denied != nil {
+			err = denied
+		}
+	}
+	wire.Fail(w, err)
+}
+
+// item is a message of the API, or the error that ended its stream: io.EOF after a complete answer.
+type item struct {
+	message *v1.AskResponse
+	err     error
+}
+
+// Relay passes one answer on to an HTTP client.
+type Relay struct {
+	// First is the message with the hits.
+	First *v1.AskResponse
+
+	ctx       context.Context
+	items     <-chan item
+	out       http.ResponseWriter
+	control   *http.ResponseController
+	streaming bool
+	writeErr  error
+}
+
+// Ask sends a question and waits for the hits. The answer ends with ctx, which the caller must cancel.
+func (a API) Ask(ctx context.Context, w http.ResponseWriter, req *v1.AskRequest) (*Relay, error) {
+	r := &Relay{ctx: ctx, items: a.receive(ctx, req), out: w, control: http.NewResponseController(w)}
+	// The API limits an answer's time. These calls fail only on writers without deadlines.
+	_ = r.control.SetReadDeadline(time.Time{})
+	_ = r.control.SetWriteDeadline(time.Time{})
+	first, ok := <-r.items
+	if !ok {
+		return nil, ctx.Err()
+	}
+	r.First = first.message
+	return r, first.err
+}
+
+// receive passes on the API's messages until ctx ends. Nothing follows an error.
+func (a API) receive(ctx context.Context, req *v1.AskRequest) <-chan item {
+	items := make(chan item)
+	go func() {
+		defer close(items)
+		pass := func(i item) bool {
+			select {
+			case items <- i:
+				return i.err == nil
+			case <-ctx.Done():
+				return false
+			}
+		}
+		stream, err := a.ask.Ask(ctx, req)
+		if err != nil {
+			pass(item{err: err})
+			return
+		}
+		defer func() { _ = stream.Close() }()
+		for {
+			m, err := stream.Receive()
+			if !pass(item{m, err}) {
+				return
+			}
+		}
+	}()
+	return items
+}
+
+// Statements calls each for every statement, and returns the end of the answer. It stops once a write has failed.
+func (r *Relay) Statements(each func(*v1.AnswerStatement)) (end *v1.AnswerEnd, err error) {
+	ticks := time.NewTicker(heartbeat)
+	defer ticks.Stop()
+	for r.writeErr == nil {
+		select {
+		case <-ticks.C:
+			r.Write(": the answer is being written\n\n")
+		case i, ok := <-r.items:
+			switch {
+			case !ok:
+				return nil, r.ctx.Err()
+			case errors.Is(i.err, io.EOF):
+				return end, nil
+			case i.err != nil:
+				return nil, i.err
+			case i.message.GetStatement() != nil:
+				each(i.message.GetStatement())
+			case i.message.GetEnd() != nil:
+				end = i.message.GetEnd()
+			}
+		}
+	}
+	return nil, r.writeErr
+}
+
+// BeginStream makes the response a stream of server-sent events. Without it, Event and Write do nothing.
+func (r *Relay) BeginStream() {
+	r.streaming = true
+	r.out.Header().Set("Content-Type", "text/event-stream")
+	r.out.Header().Set("X-Accel-Buffering", "no") // nginx would buffer the answer
+}
+
+// Event sends a value as JSON. name may be empty.
+func (r *Relay) Event(name string, v any) {
+	if !r.streaming || r.writeErr != nil {
+		return
+	}
+	var data []byte
+	if data, r.writeErr = json.Marshal(v); name != "" {
+		name = "event: " + name + "\n"
+	}
+	r.Write(name + "data: " + string(data) + "\n\n")
+}
+
+// Write sends raw text of the stream.
+func (r *Relay) Write(text string) {
+	if !r.streaming || r.writeErr != nil {
+		return
+	}
+	_ = r.control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	if _, r.writeErr = io.WriteString(r.out, text); r.writeErr == nil {
+		r.writeErr = r.control.Flush()
+	}
+}
+
+// Respond sends the body of a response that is not streamed.
+func (r *Relay) Respond(v any) {
+	_ = r.control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	wire.Answer(r.out, http.StatusOK, v)
+}

@@ -1,0 +1,171 @@
+package responses
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"connectrpc.com/connect/v2"
+	"github.com/google/uuid"
+
+	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/openai"
+	"granary.dev/granary/gateway/openai/conversation"
+	"granary.dev/granary/gateway/openai/wire"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Door serves the route.
+func Door() inside.Door {
+	return inside.Door{Protocol: "openai", Routes: func(client *connect.Client) map[string]http.Handler {
+		return map[string]http.Handler{"POST /v1/responses": server{conversation.NewAPI(client)}}
+	}}
+}
+
+type server struct{ api conversation.API }
+
+// ServeHTTP implements http.Handler.
+func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var in request
+	var ask *v1.AskRequest
+	err := s.api.Read(w, r, &in)
+	if err == nil {
+		ask, err = in.question()
+	}
+	if err != nil {
+		s.api.Reject(w, r, err)
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	relay, err := s.api.Ask(ctx, w, ask)
+	if err != nil {
+		wire.Fail(w, in.explain(err))
+		return
+	}
+	if in.Stream {
+		relay.BeginStream()
+	}
+	b := newBuilder(&in, relay)
+	end, err := relay.Statements(b.addStatement)
+	switch {
+	case err != nil && in.Stream:
+		b.fail(wire.ErrorOf(err))
+	case err != nil:
+		wire.Fail(w, err)
+	default:
+		if b.finish(end); !in.Stream {
+			relay.Respond(b.response)
+		}
+	}
+}
+
+// builder assembles a response, and sends each step as an event if the response is streamed.
+type builder struct {
+	relay    *conversation.Relay
+	sequence int
+	results  []openai.FileSearchResult
+
+	response response
+	message  message
+	part     outputText
+	text     strings.Builder
+	runes    int // in text
+}
+
+// newBuilder starts a response, up to the empty text of its message.
+func newBuilder(in *request, relay *conversation.Relay) *builder {
+	id := cmp.Or(relay.First.GetAnswerId(), uuid.NewString())
+	b := &builder{relay: relay, results: openai.FileSearchResults(relay.First.GetFound()),
+		response: response{ID: idPrefix + id, Object: "response", CreatedAt: time.Now().Unix(), Status: inProgress, Output: []any{},
+			Model: in.Model, Instructions: in.Instructions, Previous: in.Previous, MaxOutputTokens: in.MaxOutputTokens, Metadata: in.Metadata, Store: in.stores(),
+			Text: object{"format": object{"type": "text"}}, Tools: append([]json.RawMessage{}, in.Tools...), ToolChoice: cmp.Or[any](in.ToolChoice, "auto")},
+		message: message{ID: "msg_" + id, Type: "message", Status: inProgress, Role: "assistant", Content: []*outputText{}},
+		part:    outputText{Type: "output_text", Annotations: []annotation{}}}
+	b.send("response.created", object{"response": b.response})
+	b.send("response.in_progress", object{"response": b.response})
+	if in.fileSearch != nil {
+		b.addSearchCall("fs_"+id, slices.Contains(in.Include, "file_search_call.results"))
+	}
+	b.response.Output = append(b.response.Output, &b.message)
+	b.sendItem("response.output_item.added", object{"item": b.message})
+	b.message.Content = append(b.message.Content, &b.part)
+	b.sendPart("response.content_part.added", object{"part": b.part})
+	return b
+}
+
+func (b *builder) addSearchCall(id string, withResults bool) {
+	call := &searchCall{ID: id, Type: "file_search_call", Status: inProgress, Queries: []string{}}
+	b.response.Output = append(b.response.Output, call)
+	b.sendItem("response.output_item.added", object{"item": call})
+	for _, step := range []string{inProgress, "searching", completed} {
+		b.sendItem("response.file_search_call."+step, object{"item_id": id})
+	}
+	call.Status, call.Queries = completed, b.relay.First.GetQueries()
+	if withResults {
+		call.Results = b.results
+	}
+	b.sendItem("response.output_item.done", object{"item": call})
+}
+
+func (b *builder) addStatement(s *v1.AnswerStatement) {
+	index := b.runes + utf8.RuneCountInString(strings.TrimRight(s.GetText(), " \t\r\n"))
+	b.addText(s.GetText())
+	for _, c := range s.GetCitations() {
+		hit := b.results[c.GetHit()-1]
+		a := annotation{Type: "file_citation", FileID: hit.FileID, Filename: hit.Filename, Index: index, Granary: hit.Granary}
+		b.sendPart("response.output_text.annotation.added", object{"annotation_index": len(b.part.Annotations), "annotation": a})
+		b.part.Annotations = append(b.part.Annotations, a)
+	}
+}
+
+func (b *builder) addText(text string) {
+	b.text.WriteString(text)
+	b.part.Text, b.runes = b.text.String(), b.runes+utf8.RuneCountInString(text)
+	b.sendPart("response.output_text.delta", object{"delta": text, "logprobs": b.part.Logprobs})
+}
+
+func (b *builder) finish(end *v1.AnswerEnd) {
+	if b.part.Text == "" {
+		b.addText(end.GetMessage())
+	}
+	status := completed
+	if end.GetCutShort() {
+		status, b.response.IncompleteDetails = incomplete, object{"reason": "max_output_tokens"}
+	}
+	b.response.Status, b.message.Status, b.response.Usage = status, status, usageOf(end.GetInputTokens(), end.GetOutputTokens())
+	b.sendPart("response.output_text.done", object{"text": b.part.Text, "logprobs": b.part.Logprobs})
+	b.sendPart("response.content_part.done", object{"part": b.part})
+	b.sendItem("response.output_item.done", object{"item": b.message})
+	b.send("response."+status, object{"response": b.response})
+}
+
+// fail ends a stream. OpenAI's packages raise an exception only for an event that has an error object.
+func (b *builder) fail(e *wire.Error) {
+	b.send("error", object{"code": e.Code, "message": e.Message, "param": nil, "error": object{"type": wire.TypeServer, "code": e.Code, "message": e.Message}})
+	b.response.Status, b.message.Status, b.response.Error = failed, incomplete, object{"code": wire.TypeServer, "message": e.Message}
+	b.send("response.failed", object{"response": b.response})
+}
+
+func (b *builder) send(kind string, event object) {
+	event["type"], event["sequence_number"] = kind, b.sequence
+	b.sequence++
+	b.relay.Event(kind, event)
+}
+
+// sendItem sends an event about the last output item.
+func (b *builder) sendItem(kind string, event object) {
+	event["output_index"] = len(b.response.Output) - 1
+	b.send(kind, event)
+}
+
+// sendPart sends an event about the text of the message.
+func (b *builder) sendPart(kind string, event object) {
+	event["item_id"], event["content_index"] = b.message.ID, 0
+	b.sendItem(kind, event)
+}
