@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,15 +10,21 @@ import (
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 )
 
-// People and OpenAI's packages get answers with citations from a server that has a model.
-func TestL3_PeopleAndProgramsGetAnswers(t *testing.T) {
-	model := answertest.Start(t, "It lasts twelve weeks [1]. Enjoy it.")
-	config := filepath.Join(t.TempDir(), "granary.yaml")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "answers: {provider: openai, url: %q, model: small}\n", model.URL), 0o600); err != nil {
+// modelConfig returns a configuration file for a server whose LLM always writes the same answer.
+func modelConfig(t *testing.T) string {
+	t.Helper()
+	model, dir := answertest.Start(t, "It lasts twelve weeks [1]. Enjoy it."), t.TempDir()
+	config, key := filepath.Join(dir, "granary.yaml"), filepath.Join(dir, "key")
+	if err := errors.Join(os.WriteFile(key, []byte(answertest.Key), 0o600),
+		os.WriteFile(config, fmt.Appendf(nil, "answers: {provider: openai, url: %q, model: small, api_key_file: %q}\n", model.URL, key), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("GRANARY_ANSWERS_API_KEY", answertest.Key)
-	u := newUser(t, "--config", config)
+	return config
+}
+
+// People and OpenAI's packages get answers with citations from a server that has a model.
+func TestL3_PeopleAndProgramsGetAnswers(t *testing.T) {
+	u := newUser(t, "--config", modelConfig(t))
 	u.run(0, "", "kb", "create", "handbook")
 	u.run(0, "", "doc", "add", "handbook", "docs/leave.md", "--wait")
 	out := u.run(0, "", "ask", "handbook", "How long is parental leave?")

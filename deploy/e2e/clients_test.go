@@ -223,7 +223,7 @@ func onboardsAndDelegates(t *testing.T, u user, transport *http.Transport) {
 // clientUser has a server, a folder docs to add, and in its environment a wire to the server.
 func clientUser(t *testing.T) (user, []string) {
 	t.Helper()
-	u := newUser(t)
+	u := newUser(t, "--config", modelConfig(t))
 	u.dir = t.TempDir()
 	if err := os.Mkdir(filepath.Join(u.dir, "docs"), 0o700); err != nil {
 		t.Fatal(err)

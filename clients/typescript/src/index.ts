@@ -1,4 +1,5 @@
 export type { AccessOptions } from "./access.js";
+export type { AnswerStream, AskOptions, GeneratedAnswer, Statement } from "./ask.js";
 export { Granary, type Options, type ScopedTokenOptions } from "./client.js";
 export * from "./errors.js";
 export { type Added, type Answer, type Hit, KnowledgeBase } from "./kb.js";

@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AccessOptions, accessOf } from "./access.js";
+import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
 import type { Granary } from "./client.js";
 import {
   AddFailed,
@@ -164,6 +165,17 @@ export class KnowledgeBase {
     });
     const hits = answer.hits.map((hit) => ({ ...hit, citation: citationOf(hit) }));
     return { ...answer, hits, [Symbol.iterator]: () => hits[Symbol.iterator]() };
+  }
+
+  /** Answers a question from the knowledge base, with citations, and waits for the whole answer. */
+  ask(question: string, options: AskOptions = {}): Promise<GeneratedAnswer> {
+    return this.askStream(question, options).complete();
+  }
+
+  /** Like `ask`, but yields each statement as soon as it is written. */
+  askStream(question: string, options: AskOptions = {}): AnswerStream {
+    const toHit = (hit: WireHit) => ({ ...hit, citation: citationOf(hit) });
+    return new AnswerStream(this.granary, toHit, this.id, question, options);
   }
 
   /** Streams the events of the knowledge base, in order and without gaps. It reconnects automatically. */

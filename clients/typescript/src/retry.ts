@@ -3,7 +3,7 @@ import type { ContextValues, StreamResponse, Transport, UnaryResponse } from "@c
 import { errorOf, type GranaryError, ResourceExhausted, Unavailable } from "./errors.js";
 
 /** The maximum total backoff of one call. */
-const budgetMs = 30_000;
+export const budgetMs = 30_000;
 
 /**
  * A transport that retries transient failures and throws typed errors. All attempts carry the same

@@ -7,9 +7,12 @@
 """
 
 from . import errors, v1
+from ._answer import Answer, Statement
+from ._async.ask import AsyncAnswerStream
 from ._async.client import AsyncGranary
 from ._async.kb import AsyncKnowledgeBase
 from ._sources import Added
+from ._sync.ask import AnswerStream
 from ._sync.client import Granary
 from ._sync.kb import KnowledgeBase
 from ._watched import WatchedEvent
@@ -17,11 +20,15 @@ from .errors import GranaryError
 
 __all__ = [
     "Added",
+    "Answer",
+    "AnswerStream",
+    "AsyncAnswerStream",
     "AsyncGranary",
     "AsyncKnowledgeBase",
     "Granary",
     "GranaryError",
     "KnowledgeBase",
+    "Statement",
     "WatchedEvent",
     "errors",
     "v1",

@@ -15,11 +15,12 @@ from .._sources import PART, Added, Item, Metadata, Source, describe, items
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, GranaryError
+from .ask import AsyncAsking
 from .each import each
 from .services import Services
 
 
-class AsyncKnowledgeBase:
+class AsyncKnowledgeBase(AsyncAsking):
     """A handle to a knowledge base."""
 
     def __init__(self, api: Services, id: str) -> None:

@@ -1,0 +1,67 @@
+"""An LLM's answer and its statements."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from . import v1
+
+SILENCE = 600.0
+"""Seconds to wait for the next statement. The server has shorter limits, and its errors say more."""
+
+_MAX_TURNS = 200
+
+
+@dataclass
+class Statement:
+    """A sentence, table or code block of an answer."""
+
+    text: str
+    """Markdown, with its trailing white space."""
+    sources: list[v1.Hit]
+    """The hits that it cites. Without any, the statement may be a hallucination."""
+
+
+@dataclass
+class Answer:
+    """An LLM's answer to a question. Pass it in ``history`` to ask a follow-up."""
+
+    question: str
+    hits: list[v1.Hit] = field(default_factory=list, repr=False)
+    """The passages that the LLM was given."""
+    statements: list[Statement] = field(default_factory=list)
+    end: v1.AnswerEnd | None = None
+    """The outcome, truncation and token usage. None until the answer is complete."""
+
+    @property
+    def text(self) -> str:
+        """The answer in Markdown. It is empty if no answer was found, and ``end.message`` says why."""
+        return "".join(statement.text for statement in self.statements)
+
+    @property
+    def sources(self) -> list[v1.Hit]:
+        """The cited hits, in order of their first citation."""
+        return list({id(hit): hit for statement in self.statements for hit in statement.sources}.values())
+
+
+History = Sequence[Answer | v1.Turn | tuple[str, str]]
+"""Earlier turns, oldest first: answers, or pairs of a question and its answer."""
+
+
+def turns(history: History) -> list[v1.Turn]:
+    """Converts the latest turns for a request."""
+    pairs = ((turn.question, turn.text) if isinstance(turn, Answer) else turn for turn in history[-_MAX_TURNS:])
+    return [pair if isinstance(pair, v1.Turn) else v1.Turn(question=pair[0], answer=pair[1]) for pair in pairs]
+
+
+def extend(answer: Answer, message: v1.AskResponse) -> Statement | None:
+    """Adds a message of the stream to an answer, and returns its statement if it has one."""
+    if message.found is not None:
+        answer.hits = message.found.hits
+    if message.end is not None:
+        answer.end = message.end
+    if message.statement is None:
+        return None
+    answer.statements.append(Statement(message.statement.text, [answer.hits[c.hit - 1] for c in message.statement.citations]))
+    return answer.statements[-1]

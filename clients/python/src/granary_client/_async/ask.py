@@ -1,0 +1,125 @@
+"""Answers with citations (RAG)."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
+
+import anyio
+
+from .. import _protocol as protocol
+from .. import v1
+from .._answer import SILENCE, Answer, History, Statement, extend, turns
+from ..errors import GranaryError, Unavailable
+from .services import Services
+
+
+class AsyncAnswerStream:
+    """An answer that is being written. Iterating sends the question and yields each statement."""
+
+    def __init__(self, api: Services, request: v1.AskRequest) -> None:
+        self.answer = Answer(request.question)
+        """What has arrived so far."""
+        self._statements = _receive(api, request, self.answer)
+
+    def __aiter__(self) -> AsyncGenerator[Statement, None]:
+        return self._statements
+
+    async def __aenter__(self) -> AsyncAnswerStream:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._statements.aclose()  # cancels an unfinished answer
+
+
+async def _receive(api: Services, request: v1.AskRequest, answer: Answer) -> AsyncGenerator[Statement, None]:
+    """Fills in the answer. Errors that the server calls transient are retried until the hits have arrived."""
+    left, begun = protocol.BUDGET, False
+    for failures in itertools.count():
+        try:
+            async with aclosing(api.ask.ask(request, silence=SILENCE)) as messages:
+                async for message in messages:
+                    begun = True
+                    if statement := extend(answer, message):
+                        yield statement
+            break
+        except GranaryError as error:
+            pause = protocol.pause_after(error, failures)
+            if begun or not error.reason or pause is None or pause > left:
+                raise
+        left -= pause
+        await anyio.sleep(pause)
+    if answer.end is None:
+        raise Unavailable("the server closed the stream before the answer was complete")
+
+
+class AsyncAsking:
+    """The methods of a knowledge base that call the server's LLM."""
+
+    _api: Services
+    id: str
+
+    async def ask(
+        self,
+        question: str,
+        *,
+        history: History = (),
+        filter: str = "",
+        top_n: int | None = None,
+        style: str = "",
+        max_tokens: int = 0,
+        min_revision: int = 0,
+        retrieval: v1.RetrievalConfig | None = None,
+        as_user: str = "",
+        as_groups: Sequence[str] = (),
+    ) -> Answer:
+        """Answers a question from the knowledge base, with citations, and waits for the whole answer.
+
+        ``history`` makes the question a follow-up, and ``style`` sets the answer's length or tone.
+        The other arguments are those of ``search``.
+        """
+        stream = self.ask_stream(
+            question,
+            history=history,
+            filter=filter,
+            top_n=top_n,
+            style=style,
+            max_tokens=max_tokens,
+            min_revision=min_revision,
+            retrieval=retrieval,
+            as_user=as_user,
+            as_groups=as_groups,
+        )
+        async with stream:
+            async for _ in stream:
+                pass
+        return stream.answer
+
+    def ask_stream(
+        self,
+        question: str,
+        *,
+        history: History = (),
+        filter: str = "",
+        top_n: int | None = None,
+        style: str = "",
+        max_tokens: int = 0,
+        min_revision: int = 0,
+        retrieval: v1.RetrievalConfig | None = None,
+        as_user: str = "",
+        as_groups: Sequence[str] = (),
+    ) -> AsyncAnswerStream:
+        """Like ``ask``, but yields each statement as soon as it is written. Leave its ``with`` block to cancel."""
+        request = v1.AskRequest(
+            knowledge_base=self.id,
+            question=question,
+            history=turns(history),
+            filter=filter,
+            style=style,
+            max_tokens=max_tokens,
+            min_revision=min_revision,
+            retrieval=v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **({"top_n": top_n} if top_n else {})}),
+            as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
+        )
+        return AsyncAnswerStream(self._api, request)

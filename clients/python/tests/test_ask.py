@@ -1,0 +1,37 @@
+import asyncio
+import unittest
+
+from granary_client import errors, v1
+
+from .server import async_granary, granary
+
+
+class Ask(unittest.TestCase):
+    """The server's LLM writes "It lasts twelve weeks [1]. Enjoy it." to every question."""
+
+    def test_answers_cite_hits_and_continue_conversations(self) -> None:
+        with granary() as client:
+            kb = client.create_kb("ask-python")
+            kb.add(b"Parental leave lasts twelve weeks.", name="leave.txt", wait=True)
+            first = kb.ask("How long is parental leave?")
+            self.assertEqual(first.text, "It lasts twelve weeks. Enjoy it.")
+            self.assertEqual([[hit.citation for hit in s.sources] for s in first.statements], [["leave.txt"], []])
+            self.assertEqual(first.sources, first.hits)
+            self.assertEqual(first.end and first.end.outcome, v1.AnswerOutcome.ANSWERED)
+
+            keywords = v1.RetrievalConfig(mode=v1.SearchMode.KEYWORD)
+            self.assertEqual(kb.ask("And abroad?", retrieval=keywords).text, "")
+            for turn in (first, (first.question, first.text)):
+                with kb.ask_stream("And abroad?", history=[turn], retrieval=keywords) as stream:
+                    self.assertEqual([s.text for s in stream], ["It lasts twelve weeks. ", "Enjoy it."])
+                self.assertEqual(stream.answer.text, first.text)
+            with self.assertRaises(errors.NotFound):
+                client.kb("missing").ask("When?")
+
+        async def first_statement() -> str:
+            async with async_granary() as client, client.kb("ask-python").ask_stream("How long is parental leave?") as stream:
+                async for _ in stream:
+                    break
+                return stream.answer.text
+
+        self.assertEqual(asyncio.run(first_statement()), "It lasts twelve weeks. ")

@@ -1,0 +1,128 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Granary } from "./client.js";
+import { GranaryError, Unavailable } from "./errors.js";
+import type { Hit } from "./kb.js";
+import { budgetMs, pauseAfter, sleep } from "./retry.js";
+import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService, type Hit as WireHit } from "./v1.js";
+
+type Request = MessageInitShape<typeof AskRequestSchema>;
+
+/** A sentence, table or code block of an answer. */
+export interface Statement {
+  /** Markdown, with its trailing white space. */
+  text: string;
+  /** The hits that it cites. Without any, the statement may be a hallucination. */
+  sources: Hit[];
+}
+
+/** An LLM's answer to a question. Pass it in `history` to ask a follow-up. */
+export interface GeneratedAnswer {
+  question: string;
+  /** The answer in Markdown. It is empty if no answer was found, and `end.message` says why. */
+  text: string;
+  statements: Statement[];
+  /** The cited hits, in order of their first citation. */
+  sources: Hit[];
+  /** The passages that the LLM was given. */
+  hits: Hit[];
+  /** The outcome, truncation and token usage. Unset until the answer is complete. */
+  end?: AnswerEnd;
+}
+
+/** The options of a question: these, and the other AskRequest fields. */
+export type AskOptions = Omit<Request, "$typeName" | "knowledgeBase" | "question" | "history"> & {
+  /** Earlier turns, oldest first. */
+  history?: (GeneratedAnswer | { question: string; answer: string })[];
+  /** The maximum number of passages for the LLM. */
+  topN?: number;
+  /** Cancels the answer. */
+  signal?: AbortSignal;
+};
+
+/** The maximum length of AskRequest.history. */
+const maxTurns = 200;
+
+/** An answer that is being written. Iterating sends the question, and leaving the loop cancels the answer. */
+export class AnswerStream implements AsyncIterable<Statement> {
+  /** What has arrived so far. */
+  readonly answer: GeneratedAnswer;
+  private readonly statements: AsyncGenerator<Statement>;
+
+  constructor(
+    private readonly granary: Granary,
+    private readonly toHit: (hit: WireHit) => Hit,
+    knowledgeBase: string,
+    question: string,
+    options: AskOptions,
+  ) {
+    const { history = [], topN, retrieval, signal, ...rest } = options;
+    const request = {
+      ...rest,
+      knowledgeBase,
+      question,
+      history: history
+        .slice(-maxTurns)
+        .map((turn) => ({ question: turn.question, answer: "answer" in turn ? turn.answer : turn.text })),
+      retrieval: { ...retrieval, ...(topN === undefined ? {} : { topN }) } as NonNullable<typeof retrieval>,
+    };
+    this.answer = { question, text: "", statements: [], sources: [], hits: [] };
+    this.statements = this.receive(request, signal);
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<Statement> {
+    return this.statements;
+  }
+
+  /** Waits for the rest of the answer. */
+  async complete(): Promise<GeneratedAnswer> {
+    while (!(await this.statements.next()).done) {}
+    return this.answer;
+  }
+
+  private async *receive(request: Request, outer?: AbortSignal): AsyncGenerator<Statement> {
+    const leaving = new AbortController();
+    const signal = outer ? AbortSignal.any([outer, leaving.signal]) : leaving.signal;
+    try {
+      for await (const { item } of this.messages(request, signal)) {
+        if (item.case === "found") {
+          this.answer.hits = item.value.hits.map(this.toHit);
+        } else if (item.case === "end") {
+          this.answer.end = item.value;
+        } else if (item.case === "statement") {
+          const sources = item.value.citations.flatMap((citation) => this.answer.hits[citation.hit - 1] ?? []);
+          const statement = { text: item.value.text, sources };
+          this.answer.text += statement.text;
+          this.answer.statements.push(statement);
+          this.answer.sources = [...new Set([...this.answer.sources, ...sources])];
+          yield statement;
+        }
+      }
+    } finally {
+      leaving.abort();
+    }
+    if (!this.answer.end) {
+      throw new Unavailable("the server closed the stream before the answer was complete");
+    }
+  }
+
+  /** Retries errors that the server calls transient, until the hits have arrived. */
+  private async *messages(request: Request, signal: AbortSignal): AsyncGenerator<AskResponse> {
+    let begun = false;
+    for (let failures = 0, left = budgetMs; ; failures++) {
+      try {
+        for await (const message of this.granary.service(AskService).ask(request, { signal, timeoutMs: 0 })) {
+          begun = true;
+          yield message;
+        }
+        return;
+      } catch (error) {
+        const pause = error instanceof GranaryError && error.reason ? pauseAfter(error, failures) : undefined;
+        if (begun || pause === undefined || pause > left) {
+          throw error;
+        }
+        left -= pause;
+        await sleep(pause, signal);
+      }
+    }
+  }
+}

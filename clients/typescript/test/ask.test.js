@@ -1,0 +1,32 @@
+// The server's LLM writes "It lasts twelve weeks [1]. Enjoy it." to every question.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Granary, NotFound } from "granary-client";
+import { AnswerOutcome, SearchMode } from "granary-client/v1";
+
+test("answers cite hits and continue conversations", async () => {
+  const granary = new Granary();
+  const kb = await granary.createKb("ask-typescript");
+  await kb.add(new File(["Parental leave lasts twelve weeks."], "leave.txt"), { wait: true });
+  const first = await kb.ask("How long is parental leave?");
+  assert.equal(first.text, "It lasts twelve weeks. Enjoy it.");
+  assert.deepEqual(
+    first.statements.map((statement) => statement.sources.map((hit) => hit.citation)),
+    [["leave.txt"], []],
+  );
+  assert.deepEqual(first.sources, first.hits);
+  assert.equal(first.end.outcome, AnswerOutcome.ANSWERED);
+
+  const retrieval = { mode: SearchMode.KEYWORD };
+  assert.equal((await kb.ask("And abroad?", { retrieval })).text, "");
+  for (const turn of [first, { question: first.question, answer: first.text }]) {
+    const stream = kb.askStream("And abroad?", { history: [turn], retrieval });
+    for await (const statement of stream) {
+      assert.equal(statement.text, "It lasts twelve weeks. ");
+      break;
+    }
+    assert.deepEqual([stream.answer.text, stream.answer.end], ["It lasts twelve weeks. ", undefined]);
+  }
+  await assert.rejects(granary.kb("missing").ask("When?"), NotFound);
+  await assert.rejects(kb.ask("When?", { signal: AbortSignal.abort() }));
+});
