@@ -81,6 +81,13 @@ func TestTesseractReadsAScanInTheSandbox_K4(t *testing.T) {
 	if !strings.Contains(out.Text, "written confirmation") || !strings.Contains(out.Text[last.Start:], "The stones are dressed") || last.Page != 2 || len(out.Warnings) > 0 {
 		t.Errorf("%+v", out)
 	}
+	ruled, err := os.ReadFile("testdata/ruled-table.png") // slightly skewed
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, err = read(t, p, by, ruled); err != nil || !strings.Contains(out.Text, "East | Wheat | 120 | 95\nEast | Rye | 40 | 12") {
+		t.Errorf("%+v, %v", out, err)
+	}
 	_, err = read(t, p, by, []byte("\x89PNG\r\n\x1A\nand no more of it"))
 	wantFailure(t, err, parse.ReasonMalformed, false)
 	_, err = read(t, p, &Tesseract{Runner: p, Path: path, Languages: []string{"eng", "elvish"}}, scan(t))

@@ -1,11 +1,16 @@
 package sandbox
 
 import (
+	"bytes"
+	"context"
+	"fmt"
 	"os"
 	"runtime"
 	"testing"
 
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
 // tinyPDF has no cross-reference table; the parser finds its objects.
@@ -35,6 +40,27 @@ func TestPDFFitsAWorker(t *testing.T) {
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) == 0 {
 		t.Errorf("cache %v, %v", files, err)
+	}
+	t.Run("a retry resumes OCR where it failed (K4)", func(t *testing.T) { wantOCRToResume(t, p) })
+}
+
+func wantOCRToResume(t *testing.T, p *Pool) {
+	const picture = "q 40 0 0 40 0 0 cm BI /W 1 /H 1 /BPC 8 /CS /G /F /AHx ID %s> EI Q"
+	scan := parsetest.MakePDF("", nil, fmt.Sprintf(picture, "00"), fmt.Sprintf(picture, "80"))
+	scan = bytes.ReplaceAll(scan, []byte("612 792"), []byte("050 050"))
+	calls := 0
+	request := Request{Name: "scan.pdf", Data: bytes.NewReader(scan), Size: int64(len(scan)), OCR: recognizer(func(context.Context) ([]parse.Recognized, error) {
+		if calls++; calls == 2 {
+			return nil, &pipeline.Error{Reason: "OCR_UNAVAILABLE", Retryable: true}
+		}
+		return []parse.Recognized{{Text: fmt.Sprint("Call ", calls)}}, nil
+	})}
+	_, err := p.Parse(t.Context(), request)
+	if pipeline.ReasonOf(err) != "OCR_UNAVAILABLE" {
+		t.Fatal(err)
+	}
+	if out, err := p.Parse(t.Context(), request); err != nil || out.Text != "Call 1\n\nCall 3" {
+		t.Errorf("%+v, %v", out, err)
 	}
 }
 

@@ -254,3 +254,23 @@ func TestPDFRulesPartCellsThatStandClose_K4(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestPDFMinusSignWithoutAUnicodeMappingIsKept_K4(t *testing.T) {
+	const codes = "begincmap 1 begincodespacerange <00> <FF> endcodespacerange 2 beginbfchar <03> <0003> <04> <0004> endbfchar endcmap"
+	page := `BT /F1 10 Tf 20 300 Td (The probe in the silo reads ) Tj /FS 10 Tf (\003) Tj /F1 10 Tf (7 degrees in January, give or take ) Tj ` +
+		`/FS 10 Tf (\004) Tj /F1 10 Tf (2.) Tj ET`
+	wantPDF(t, pdfSample{pages: []string{page}, objects: []string{
+		"<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica /Encoding << /Differences [3 /minus /plusminus] >> /ToUnicode 21 0 R >>",
+		fmt.Sprintf("<< /Length %d >>\nstream\n%s\nendstream", len(codes), codes),
+	}}, "p@1 The probe in the silo reads −7 degrees in January, give or take \uFFFD2.")
+}
+
+func TestPDFLinesThatOnlyResembleRunningHeadersStay_K4(t *testing.T) {
+	var pages []string
+	want := ""
+	for i := 1; i <= 4; i++ {
+		pages = append(pages, pdfLines(380, fmt.Sprint("Invoice ", i))+pdfLines(300, "Flour was delivered.")+pdfLines(40, fmt.Sprint(7*i)))
+		want += fmt.Sprintf("p@%d Invoice %[1]d\np@%[1]d Flour was delivered.\np@%[1]d %d\n", i, 7*i)
+	}
+	wantPDF(t, pdfSample{pages: pages}, want)
+}

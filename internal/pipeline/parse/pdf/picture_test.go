@@ -3,6 +3,7 @@ package pdf
 import (
 	"bytes"
 	"context"
+	"image"
 	"image/png"
 	"slices"
 	"strings"
@@ -102,6 +103,39 @@ func FuzzPicture(f *testing.F) {
 		}
 		_, err := withOCR(t, data, func(core.Picture) ([]core.Recognized, error) { return []core.Recognized{{Text: text}}, nil })
 		if reason := pipeline.ReasonOf(err); err != nil && (reason == "INTERNAL" || reason == core.ReasonCrashed) {
+			t.Fatal(err)
+		}
+	})
+}
+
+func TestPicturesBesideTextAreReadOrReported_K4(t *testing.T) {
+	picture := strings.Replace(pdfPicture, "400 0 0 400 0 0", "240 0 0 72 20 200", 1)
+	page := pdfSample{pages: []string{pdfLines(300, "Our prices:") + pdfLines(150, "They include tax.") + picture}}.bytes()
+	if p := parsetest.MustParse(t, "a.pdf", "", page); len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0], "text in the images on page 1") {
+		t.Errorf("without OCR: %q", p.Warnings)
+	}
+	for doubtful, want := range map[bool]string{false: "Our prices:\n\nRye costs 7\n\nThey include tax.", true: "Our prices:\n\nThey include tax."} {
+		p, err := withOCR(t, page, func(p core.Picture) ([]core.Recognized, error) {
+			if c, err := png.DecodeConfig(bytes.NewReader(p.Data)); err != nil || c.Width/10 != 100 && c.Width/10 != 99 {
+				t.Errorf("OCR got %+v, want the picture alone: %v", c, err)
+			}
+			return []core.Recognized{{Text: "Rye costs 7", Doubtful: doubtful}}, nil
+		})
+		if err != nil || p.Text != want || len(p.Warnings) > 0 {
+			t.Errorf("%+v, %v", p, err)
+		}
+	}
+}
+
+func FuzzRecognizedWords(f *testing.F) {
+	f.Add([]byte{0, 10, 10, 40, 12, 0, 120, 10, 30, 12, 1, 10, 30, 40, 12, 1, 120, 30, 30, 12})
+	f.Fuzz(func(t *testing.T, places []byte) {
+		var words []core.Word
+		for b := range slices.Chunk(places[:len(places)/5*5], 5) {
+			at := image.Pt(int(b[1]), int(b[2]))
+			words = append(words, core.Word{Text: []string{"Rye", "12", "|", ".......", "$"}[b[3]%5], Line: int(b[0]), Box: image.Rectangle{Min: at, Max: at.Add(image.Pt(int(b[3]), int(b[4])))}})
+		}
+		if _, err := withOCR(t, []byte(tiffOfTwoPages), func(core.Picture) ([]core.Recognized, error) { return []core.Recognized{{Words: words}}, nil }); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -1,6 +1,9 @@
 package tables
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Distances between baselines, in font sizes.
 const (
@@ -9,34 +12,52 @@ const (
 	farPitch  = 6.5  // the same for a row of numbers
 )
 
-// scan finds tables without a frame, by gaps that lie below one another. With labelled, it leaves
-// those that begin with a column of numbers: their labels may have been drawn in another flow.
-func (p *page) scan(pieces []*piece, labelled bool) {
+// candidates returns the runs of lines whose gaps lie below one another.
+func (p *page) candidates(pieces []*piece) (out [][]row) {
+	if p.attempts > maxAttempts {
+		return nil
+	}
 	rows := rowsOf(slices.DeleteFunc(slices.Clone(pieces), func(f *piece) bool { return f.taken || f.prose }))
-	for i := 0; i < len(rows) && p.attempts < maxAttempts; i++ {
-		n := extent(rows[i:])
-		if n == 0 {
-			continue
+	for i := 0; i < len(rows); i++ {
+		if n := extent(rows[i:]); n > 0 {
+			out = append(out, rows[i:i+n])
+			i += n - 1
 		}
-		p.attempts++
-		body := rows[i : i+n]
-		i += n - 1
-		if labelled && 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) > n {
-			continue
+	}
+	return out
+}
+
+// takeStrip takes the table of which seed is a part, with rows that were drawn at another time. It
+// leaves one that begins with a column of numbers, whose labels may lie outside of the seed's width.
+func (p *page) takeStrip(seed []row) {
+	if p.attempts++; seed[0][0].taken || p.attempts > maxAttempts {
+		return
+	}
+	box, size := boxOf(slices.Concat(seed...)), seed[0].size()
+	for _, body := range p.candidates(p.inside(Box{box.Left - size, -math.MaxFloat32, box.Right + size, math.MaxFloat32})) {
+		if body[0].base() >= box.Bottom && body[len(body)-1].base() <= box.Top && 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body) {
+			p.takeOpen(body)
 		}
-		box, size := boxOf(slices.Concat(body...)), body[0].size()
-		box.Top += 0.6 * size
-		found := whole(slices.DeleteFunc(p.inside(box), func(f *piece) bool { return f.prose }))
-		g := newGrid(found, rules{}, false)
-		if g == nil || !g.isOpenTable() {
-			continue
-		}
-		found = whole(append(found, p.headerAbove(g)...))
-		box = boxOf(found)
-		box.Top += size
-		if g = newGrid(found, p.rules.near(box), false); g != nil {
-			p.take(g, found)
-		}
+	}
+}
+
+// takeOpen makes a table without a frame of some lines and the header above them.
+func (p *page) takeOpen(body []row) {
+	if p.attempts++; p.attempts > maxAttempts {
+		return
+	}
+	box, size := boxOf(slices.Concat(body...)), body[0].size()
+	box.Top += 0.6 * size
+	found := whole(slices.DeleteFunc(p.inside(box), func(f *piece) bool { return f.prose }))
+	g := newGrid(found, rules{}, false)
+	if g == nil || !g.isOpenTable() {
+		return
+	}
+	found = whole(append(found, p.headerAbove(g)...))
+	box = boxOf(found)
+	box.Top += size
+	if g = newGrid(found, p.rules.near(box), false); g != nil {
+		p.take(g, found)
 	}
 }
 
@@ -61,6 +82,9 @@ func extent(rows []row) int {
 		if !shareGaps(widest, r) && !shareGaps(rows[last], r) || lastValues >= 0 && isFootnote(r, widest) {
 			break
 		}
+		if (k > last+1 || down > wrapPitch) && (lastValues >= 0 && r.isProse() || !r.isProse() && last > 0 && count(rows[:last+1], row.isProse) == last+1) {
+			break // columns of text below or above the table
+		}
 		if lastValues > 0 && startsAnother(rows, k, lastValues) {
 			last = lastValues
 			break
@@ -80,6 +104,8 @@ func extent(rows []row) int {
 	}
 	return last + 1
 }
+
+func (r row) isProse() bool { return count(r, func(f *piece) bool { return f.words() >= 5 }) == len(r) }
 
 func isFootnote(r, widest row) bool {
 	return len(r) == 2 && len(r[0].Text) <= 4 && r[1].words() > 3 && (crossed(r[1], widest) > 1 || r[1].Left < widest[0].Right)

@@ -12,7 +12,7 @@ import (
 
 // Bounds on the work for one page.
 const (
-	maxFragments = 50_000
+	maxFragments = 20_000
 	maxAttempts  = 300
 	maxColumns   = 100
 )
@@ -69,9 +69,13 @@ func Find(fragments []Fragment, lines []Box) []Table {
 		flows[f.flow] = append(flows[f.flow], f)
 	}
 	for i := 0; len(flows) > 1 && i < len(fragments); i++ {
-		p.scan(flows[i], true)
+		for _, seed := range p.candidates(flows[i]) {
+			p.takeStrip(seed)
+		}
 	}
-	p.scan(p.pieces, false)
+	for _, body := range p.candidates(p.pieces) {
+		p.takeOpen(body)
+	}
 	return p.tables
 }
 
@@ -126,9 +130,17 @@ func (p *page) takeFrame(frame rules) {
 		rows = rows[:len(rows)-1]
 	}
 	pieces := whole(slices.Concat(rows...))
-	if g := newGrid(pieces, frame, true); g != nil && g.isFramedTable() {
+	if g := newGrid(pieces, frame, true); g != nil && g.isFramedTable() && !p.isPartOfTable(g) {
 		p.take(g, pieces)
 	}
+}
+
+// isPartOfTable reports whether a frame has no header, and surrounds only some rows of a table.
+func (p *page) isPartOfTable(g *grid) bool {
+	above, first := g.rules.box(), slices.MaxFunc(g.rows, func(a, b row) int { return len(a) - len(b) })
+	above.Bottom, above.Top = above.Top, above.Top+3*first.size()
+	return g.headerLines() == 0 && slices.ContainsFunc(g.rows, row.hasValue) &&
+		slices.ContainsFunc(rowsOf(p.inside(above)), func(r row) bool { return len(r) > 1 && shareGaps(r, first) })
 }
 
 // row is the pieces on one baseline, from left to right.
