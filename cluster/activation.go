@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -41,6 +42,8 @@ type activation struct {
 	refusedAt int64  // nanoseconds since Node.epoch at a refusal; 0 when there was none
 	servedAt  uint32 // served at that refusal
 	trimmed   bool   // asked to trim since lastUsed
+
+	vacant atomic.Bool // what the grain's Vacant method said after its last message
 
 	counted uint32        // served at the last look at the tenants' shares of the load
 	moving  bool          // to be handed over to another node
@@ -159,6 +162,9 @@ func (a *activation) begin(ctx actor.Context) {
 func (a *activation) deliver(ctx actor.Context) {
 	if a.grain != nil {
 		a.grain.Receive(ctx)
+	}
+	if g, ok := a.grain.(interface{ Vacant() bool }); ok {
+		a.vacant.Store(g.Vacant())
 	}
 }
 

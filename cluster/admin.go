@@ -30,12 +30,10 @@ func (n *Node) Describe(ctx context.Context, node string) (*nodev1.NodeDescripti
 	return r.GetDescription(), err
 }
 
-// ActivationsOn lists up to limit grains active on the node of that name, in the
-// order of their identities, those behind after ("" = from the start), only of
-// one tenant unless that is "". Errors as of [Node.Drain].
-func (n *Node) ActivationsOn(ctx context.Context, node, after, tenant string, limit int) (*nodev1.NodeActivations, error) {
-	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_ListActivations{
-		ListActivations: &nodev1.ListNodeActivations{After: after, Tenant: tenant, Limit: int32(min(limit, maxActivations))}}})
+// ActivationsOn lists the grains active on the node of that name, in the order of their
+// identities. Errors as of [Node.Drain].
+func (n *Node) ActivationsOn(ctx context.Context, node string, query *nodev1.ListNodeActivations) (*nodev1.NodeActivations, error) {
+	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_ListActivations{ListActivations: query}})
 	return r.GetActivations(), err
 }
 
@@ -150,7 +148,7 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 	byKey := func(a, b entry) int { return strings.Compare(a.key, b.key) }
 	beyond := "" // what sorts behind this is on a later page: a node may have a million grains
 	n.eachActivation(func(i ActivationInfo) {
-		if r.GetTenant() != "" && i.Identity.Tenant != r.GetTenant() {
+		if r.GetTenant() != "" && i.Identity.Tenant != r.GetTenant() || r.GetSkipVacant() && i.Vacant {
 			return
 		}
 		if key := i.Identity.String(); key > r.GetAfter() && (beyond == "" || key < beyond) {

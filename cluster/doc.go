@@ -37,6 +37,8 @@
 //   - its own and its children's messages unchanged, ahead of waiting calls.
 //     They carry no order relative to calls.
 //
+// A grain with a method Vacant() bool tells operators whether its subject exists.
+//
 // A grain that implements actor.SupervisorStrategy supervises its children
 // itself; else protoactor's default does. What is escalated stops the grain.
 //

@@ -17,6 +17,7 @@ type ActivationInfo struct {
 	Served   uint32        // calls handed to it since it was activated
 	Stopping bool          // it takes no more calls; those queued wait for the next activation
 	Moving   bool          // it is being handed over to another node
+	Vacant   bool          // its subject does not exist, such as a deleted knowledge base
 }
 
 // Activations lists the grains active on this node, in no order. It copies: a
@@ -40,6 +41,7 @@ func (n *Node) eachActivation(f func(ActivationInfo)) {
 			Served:   a.served,
 			Stopping: a.box.stopping,
 			Moving:   a.moving,
+			Vacant:   a.vacant.Load(),
 		}
 		gone := a.stopped
 		a.mu.Unlock()

@@ -21,7 +21,7 @@ const apiKeysPrefix = "apiKeys/"
 // WhoAmI implements the service.
 func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
 	p := callOf(ctx).principal
-	out := &v1.WhoAmIResponse{Tenant: tenantsPrefix + p.Tenant, Subject: p.Subject}
+	out := &v1.WhoAmIResponse{Tenant: tenantsPrefix + p.Tenant, Subject: p.Subject, AnswersConfigured: s.cfg.Answers != nil}
 	for _, g := range p.Grants {
 		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments})
 	}

@@ -149,6 +149,7 @@ type ActivationQuery struct {
 	Node, Tenant string // "" for all
 	After        string // position of an earlier answer, "" from the start
 	Limit        int
+	SkipVacant   bool // omits the grains of knowledge bases that do not exist
 }
 
 // ClusterActivations is one page of active grains, by node, kind, tenant and id.

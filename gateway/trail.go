@@ -62,7 +62,7 @@ func (s trails) list(ctx context.Context, tenant string, f *v1.AuditFilter, size
 	if err != nil {
 		return nil, err
 	}
-	q := journal.AccessQuery{Tenant: tenant, Principal: f.GetPrincipal(), Method: f.GetMethod(), Limit: pageLimit(size)}
+	q := journal.AccessQuery{Tenant: tenant, Principal: f.GetPrincipal(), Method: f.GetMethod(), NewestFirst: f.GetNewestFirst(), Limit: pageLimit(size)}
 	if f.GetFrom() != nil {
 		q.From = f.GetFrom().AsTime()
 	}
@@ -70,6 +70,9 @@ func (s trails) list(ctx context.Context, tenant string, f *v1.AuditFilter, size
 		q.To = f.GetTo().AsTime()
 	}
 	list := []string{"audit", tenant, q.Principal, q.Method}
+	if q.NewestFirst {
+		list = append(list, "newest first")
+	}
 	at, err := parsePosition(token, list...)
 	if err != nil {
 		return nil, err

@@ -51,6 +51,9 @@ func (g *kbGrain) Receive(ctx actor.Context) {
 	g.Core.Receive(ctx)
 }
 
+// Vacant reports that the knowledge base is not known to exist, so that the cluster map omits its grain.
+func (g *kbGrain) Vacant() bool { return g.kb == nil || g.kb.Phase() != kb.PhaseActive }
+
 // ReceiveOwn implements [grain.Behavior]. It handles the messages of runs, timers and background work.
 func (g *kbGrain) ReceiveOwn(ctx actor.Context) {
 	switch m := ctx.Message().(type) {

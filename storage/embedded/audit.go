@@ -112,18 +112,27 @@ func (s *Store) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.
 	if !q.To.IsZero() {
 		to = micros(q.To)
 	}
+	beyond, order := ">", "time, stream, seq"
+	if q.NewestFirst {
+		beyond, order, after = "<", "time DESC, stream DESC, seq DESC", math.MaxInt64
+	}
 	if q.After.Stream != "" {
 		after = micros(q.After.Time)
+		if q.NewestFirst {
+			to = min(to, after+1)
+		} else {
+			from = max(from, after)
+		}
 	}
 	// The keys are found first, in the index alone: SQLite would read each row before it filters.
 	return s.accesses(ctx, `SELECT `+accessColumns+` FROM (
 			SELECT stream AS of_stream, seq AS of_seq FROM accesses
 			WHERE tenant = ?1 AND time >= ?2 AND time < ?3 AND (?4 = '' OR principal = ?4) AND (?5 = '' OR method = ?5)
-			  AND (time, stream, seq) > (?6, ?7, ?8)
-			ORDER BY time, stream, seq LIMIT ?9)
+			  AND (time, stream, seq) `+beyond+` (?6, ?7, ?8)
+			ORDER BY `+order+` LIMIT ?9)
 		CROSS JOIN accesses ON tenant = ?1 AND stream = of_stream AND seq = of_seq
-		ORDER BY time, stream, seq`,
-		q.Tenant, max(from, after), to, q.Principal, q.Method, after, q.After.Stream, q.After.Seq, q.Limit)
+		ORDER BY `+order,
+		q.Tenant, from, to, q.Principal, q.Method, after, q.After.Stream, q.After.Seq, q.Limit)
 }
 
 // StreamAccesses implements journal.AuditStore.

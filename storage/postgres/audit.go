@@ -128,11 +128,15 @@ func (s *Store) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.
 	if q.After.Stream != "" {
 		after = &q.After.Time
 	}
+	beyond, order := `> (coalesce($6::timestamptz, '-infinity')`, "time, stream, seq"
+	if q.NewestFirst {
+		beyond, order = `< (coalesce($6::timestamptz, 'infinity')`, "time DESC, stream DESC, seq DESC"
+	}
 	return collect(ctx, s.audited(q.Tenant), accessColumns+`
 		WHERE tenant = $1 AND time >= coalesce($2::timestamptz, '-infinity') AND time < coalesce($3::timestamptz, 'infinity')
 		  AND ($4::text = '' OR principal = $4) AND ($5::text = '' OR method = $5)
-		  AND (time, stream, seq) > (coalesce($6::timestamptz, '-infinity'), $7::text, $8::bigint)
-		ORDER BY time, stream, seq LIMIT $9`,
+		  AND (time, stream, seq) `+beyond+`, $7::text, $8::bigint)
+		ORDER BY `+order+` LIMIT $9`,
 		[]any{q.Tenant, open(q.From), open(q.To), q.Principal, q.Method, after, q.After.Stream, q.After.Seq, q.Limit}, scanAccess)
 }
 

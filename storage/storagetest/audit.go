@@ -110,22 +110,26 @@ func accessesListed(t *testing.T, s *suite) {
 	one, two := accesses("acme", "n1#a", 0, nil, 5), accesses("acme", "n2#b", 0, nil, 5)
 	two[2].Principal, two[3].Method = "bob", "other"
 	must(t, s.Audit.PutAccesses(s.ctx, append(slices.Clone(one), two...)))
-	var got []string
-	q := journal.AccessQuery{Tenant: "acme", Limit: 3}
-	for {
-		page, err := s.Audit.Accesses(s.ctx, q)
-		must(t, err)
-		if len(page) == 0 {
-			break
+	want := []string{"1n1#a", "1n2#b", "2n1#a", "2n2#b", "3n1#a", "3n2#b", "4n1#a", "4n2#b", "5n1#a", "5n2#b"}
+	for _, newestFirst := range []bool{false, true} {
+		var got []string
+		q := journal.AccessQuery{Tenant: "acme", Limit: 3, NewestFirst: newestFirst}
+		for {
+			page, err := s.Audit.Accesses(s.ctx, q)
+			must(t, err)
+			if len(page) == 0 {
+				break
+			}
+			for _, a := range page {
+				got = append(got, fmt.Sprint(a.Seq, a.Stream))
+			}
+			last := page[len(page)-1]
+			q.After = journal.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
 		}
-		for _, a := range page {
-			got = append(got, fmt.Sprint(a.Seq, a.Stream))
+		if !slices.Equal(got, want) {
+			t.Fatalf("got %v, want %v", got, want)
 		}
-		last := page[len(page)-1]
-		q.After = journal.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
-	}
-	if want := []string{"1n1#a", "1n2#b", "2n1#a", "2n2#b", "3n1#a", "3n2#b", "4n1#a", "4n2#b", "5n1#a", "5n2#b"}; !slices.Equal(got, want) {
-		t.Fatalf("got %v, want %v", got, want)
+		slices.Reverse(want)
 	}
 	for what, c := range map[string]struct {
 		q journal.AccessQuery

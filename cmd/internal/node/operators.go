@@ -169,7 +169,7 @@ func (o *operators) active(ctx context.Context, node string, id cluster.Identity
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 	key := id.String()
-	r, err := o.n.cluster.ActivationsOn(ctx, node, justBefore(key), id.Tenant, 1)
+	r, err := o.n.cluster.ActivationsOn(ctx, node, &nodev1.ListNodeActivations{After: justBefore(key), Tenant: id.Tenant, Limit: 1})
 	if err != nil {
 		return nil
 	}
@@ -197,7 +197,8 @@ func (o *operators) Activations(ctx context.Context, q gateway.ActivationQuery) 
 		if name == node {
 			from = after
 		}
-		r, err := o.n.cluster.ActivationsOn(ctx, name, from, q.Tenant, q.Limit-len(out.Items))
+		r, err := o.n.cluster.ActivationsOn(ctx, name,
+			&nodev1.ListNodeActivations{After: from, Tenant: q.Tenant, Limit: int32(q.Limit - len(out.Items)), SkipVacant: q.SkipVacant})
 		if err != nil {
 			if q.Node != "" {
 				return out, nodeError(err, q.Node)

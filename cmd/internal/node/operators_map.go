@@ -44,7 +44,7 @@ func (o *operators) Map(ctx context.Context, tenant string) (gateway.ClusterMap,
 func (o *operators) mapGrains(ctx context.Context, node *gateway.MappedNode, tenant string) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
-	page, err := o.Activations(ctx, gateway.ActivationQuery{Node: node.Name, Tenant: tenant, Limit: grainsMapped + 1})
+	page, err := o.Activations(ctx, gateway.ActivationQuery{Node: node.Name, Tenant: tenant, Limit: grainsMapped + 1, SkipVacant: true})
 	if err != nil {
 		node.Problems, node.Builds = []string{notAnswering}, nil
 		return

@@ -57,6 +57,8 @@ type AccessQuery struct {
 	Method    string    // "" for all
 	After     AccessPosition
 	Limit     int
+	// NewestFirst reverses the order. After then selects the records that are older.
+	NewestFirst bool
 }
 
 // AccessPosition is a pagination cursor for [AccessQuery]. The zero value precedes the first record.

@@ -153,8 +153,10 @@ type WhoAmIResponse struct {
 	// The token says that its groups are incomplete, so every rule that denies a group hides its
 	// documents from the caller.
 	GroupsIncomplete bool `protobuf:"varint,51,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The server has an LLM, so AskService.Ask can generate answers.
+	AnswersConfigured bool `protobuf:"varint,140,opt,name=answers_configured,json=answersConfigured,proto3" json:"answers_configured,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *WhoAmIResponse) Reset() {
@@ -239,6 +241,13 @@ func (x *WhoAmIResponse) GetPrincipals() []string {
 func (x *WhoAmIResponse) GetGroupsIncomplete() bool {
 	if x != nil {
 		return x.GroupsIncomplete
+	}
+	return false
+}
+
+func (x *WhoAmIResponse) GetAnswersConfigured() bool {
+	if x != nil {
+		return x.AnswersConfigured
 	}
 	return false
 }
@@ -1813,7 +1822,7 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12R\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12#\n" +
 	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"\x0f\n" +
-	"\rWhoAmIRequest\"\xc4\x02\n" +
+	"\rWhoAmIRequest\"\xf4\x02\n" +
 	"\x0eWhoAmIResponse\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12/\n" +
@@ -1825,7 +1834,8 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"principals\x182 \x03(\tR\n" +
 	"principals\x12+\n" +
-	"\x11groups_incomplete\x183 \x01(\bR\x10groupsIncomplete\"\xa7\x03\n" +
+	"\x11groups_incomplete\x183 \x01(\bR\x10groupsIncomplete\x12.\n" +
+	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\xa7\x03\n" +
 	"\x06ApiKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12/\n" +

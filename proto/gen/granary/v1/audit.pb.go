@@ -34,7 +34,9 @@ type AuditFilter struct {
 	// The subject of the caller's credential.
 	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
 	// Service and method, for example granary.v1.SearchService/Search.
-	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	Method string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	// Lists the newest records first. Default: the oldest first.
+	NewestFirst   bool `protobuf:"varint,140,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -95,6 +97,13 @@ func (x *AuditFilter) GetMethod() string {
 		return x.Method
 	}
 	return ""
+}
+
+func (x *AuditFilter) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
 }
 
 type ListAuditEventsRequest struct {
@@ -1266,12 +1275,13 @@ var File_granary_v1_audit_proto protoreflect.FileDescriptor
 const file_granary_v1_audit_proto_rawDesc = "" +
 	"\n" +
 	"\x16granary/v1/audit.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xb3\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xd7\x01\n" +
 	"\vAuditFilter\x12.\n" +
 	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12&\n" +
 	"\tprincipal\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\tprincipal\x12 \n" +
-	"\x06method\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06method\"\x9b\x01\n" +
+	"\x06method\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06method\x12\"\n" +
+	"\fnewest_first\x18\x8c\x01 \x01(\bR\vnewestFirst\"\x9b\x01\n" +
 	"\x16ListAuditEventsRequest\x12/\n" +
 	"\x06filter\x18\x01 \x01(\v2\x17.granary.v1.AuditFilterR\x06filter\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +

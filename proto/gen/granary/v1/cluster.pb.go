@@ -1929,7 +1929,7 @@ func (x *GetClusterMapResponse) GetHealth() *ClusterHealth {
 type MappedNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// The first 50 active grains, ordered by kind, tenant and id.
+	// The first 50 active grains, ordered by kind, tenant and id. Deleted knowledge bases are omitted.
 	Activations []*Activation `protobuf:"bytes,2,rep,name=activations,proto3" json:"activations,omitempty"`
 	// The node has more active grains than are listed.
 	MoreActivations bool `protobuf:"varint,3,opt,name=more_activations,json=moreActivations,proto3" json:"more_activations,omitempty"`

@@ -45,6 +45,8 @@ class WhoAmIResponse(Message):
     # The token says that its groups are incomplete, so every rule that denies a group hides its
     # documents from the caller.
     groups_incomplete: bool = False
+    # The server has an LLM, so AskService.Ask can generate answers.
+    answers_configured: bool = False
 
 
 class ApiKey(Message):

@@ -18,6 +18,8 @@ class AuditFilter(Message):
     principal: str = ""
     # Service and method, for example granary.v1.SearchService/Search.
     method: str = ""
+    # Lists the newest records first. Default: the oldest first.
+    newest_first: bool = False
 
 
 class ListAuditEventsRequest(Message):

@@ -364,7 +364,7 @@ class MappedNode(Message):
     """A node and its current work."""
 
     node: Node | None = None
-    # The first 50 active grains, ordered by kind, tenant and id.
+    # The first 50 active grains, ordered by kind, tenant and id. Deleted knowledge bases are omitted.
     activations: list[Activation] = []
     # The node has more active grains than are listed.
     more_activations: bool = False

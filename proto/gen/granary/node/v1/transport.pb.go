@@ -947,7 +947,9 @@ type ListNodeActivations struct {
 	After string `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
 	Limit int32  `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Only of this tenant; empty: of all.
-	Tenant        string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Omits grains whose subject does not exist, such as a deleted knowledge base.
+	SkipVacant    bool `protobuf:"varint,140,opt,name=skip_vacant,json=skipVacant,proto3" json:"skip_vacant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1001,6 +1003,13 @@ func (x *ListNodeActivations) GetTenant() string {
 		return x.Tenant
 	}
 	return ""
+}
+
+func (x *ListNodeActivations) GetSkipVacant() bool {
+	if x != nil {
+		return x.SkipVacant
+	}
+	return false
 }
 
 type NodeActivations struct {
@@ -2274,11 +2283,13 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x04done\x18\x04 \x01(\v2\x15.granary.node.v1.DoneH\x00R\x04done\x122\n" +
 	"\x05moves\x18\x05 \x01(\v2\x1a.granary.node.v1.NodeMovesH\x00R\x05moves\x12D\n" +
 	"\rcache_dropped\x18\x06 \x01(\v2\x1d.granary.node.v1.CacheDroppedH\x00R\fcacheDroppedB\b\n" +
-	"\x06result\"Y\n" +
+	"\x06result\"{\n" +
 	"\x13ListNodeActivations\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x16\n" +
-	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"h\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12 \n" +
+	"\vskip_vacant\x18\x8c\x01 \x01(\bR\n" +
+	"skipVacant\"h\n" +
 	"\x0fNodeActivations\x12A\n" +
 	"\vactivations\x18\x01 \x03(\v2\x1f.granary.node.v1.NodeActivationR\vactivations\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"\x8b\x02\n" +

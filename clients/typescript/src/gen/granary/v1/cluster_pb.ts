@@ -947,7 +947,7 @@ export type MappedNode = Message<"granary.v1.MappedNode"> & {
   node?: Node;
 
   /**
-   * The first 50 active grains, ordered by kind, tenant and id.
+   * The first 50 active grains, ordered by kind, tenant and id. Deleted knowledge bases are omitted.
    *
    * @generated from field: repeated granary.v1.Activation activations = 2;
    */
