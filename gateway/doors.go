@@ -17,7 +17,7 @@ import (
 // doors are the other protocols that this server speaks. Their calls go through the API, as
 // their callers' own.
 func (g *Gateway) doors() []inside.Door {
-	return []inside.Door{
+	doors := []inside.Door{
 		dify.Door(),
 		openai.Door(),
 		chat.Door(g.cfg.PublicURL),
@@ -25,6 +25,10 @@ func (g *Gateway) doors() []inside.Door {
 		mcp.Door(mcp.Config{Version: g.cfg.Version, PublicURL: g.cfg.PublicURL, OriginAllowed: g.originAllowed,
 			Issuers: g.cfg.Issuers, Scopes: g.cfg.Scopes, Logger: g.log}),
 	}
+	for i, door := range doors {
+		doors[i] = g.withCitationTokens(door)
+	}
+	return doors
 }
 
 // AdapterRoutes lists the patterns that other protocols serve, so that tests of access control miss none.

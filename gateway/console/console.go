@@ -1,4 +1,5 @@
-// Package console serves the web console at /console: the files that web/ builds into dist/.
+// Package console serves the web console at /console, the embeddable widget at /widget.js and the citation
+// viewer at /viewer: the files that web/ builds into dist/.
 //
 // Authority: none. The files are the same for everybody; the browser calls the API with its user's
 // credential, like any client.
@@ -29,7 +30,7 @@ type Options struct {
 	Connect func(context.Context) []string
 }
 
-// Console answers GET and HEAD for / and for all below /console.
+// Console answers GET and HEAD for /, for all below /console, and for the widget and the viewer.
 type Console struct {
 	options Options
 	assets  assets
@@ -47,6 +48,8 @@ func (c *Console) Routes() map[string]http.Handler {
 		"GET /console":                     http.HandlerFunc(lead),
 		"GET " + Path:                      http.HandlerFunc(c.page),
 		"GET " + Path + "assets/{file...}": &c.assets,
+		"GET /widget.js":                   http.HandlerFunc(c.widget),
+		"GET /viewer":                      http.HandlerFunc(viewer),
 	}
 }
 

@@ -79,3 +79,16 @@ func TestFilesAreCompressedForThoseWhoTakeIt_J1(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWidgetIsSmallAndRevalidated_L3(t *testing.T) {
+	w := get(t, "/widget.js", "gzip")
+	if size := w.Body.Len(); w.Code != http.StatusOK || w.Header().Get("Content-Encoding") != "gzip" || size > 40_000 {
+		t.Fatalf("status %d, %d bytes: %v", w.Code, size, w.Header())
+	}
+	r, again := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/widget.js", nil), httptest.NewRecorder()
+	r.Header.Set("If-None-Match", w.Header().Get("ETag"))
+	console.New(console.Options{}).Routes()["GET /widget.js"].ServeHTTP(again, r)
+	if again.Code != http.StatusNotModified {
+		t.Errorf("status %d for an unchanged script", again.Code)
+	}
+}

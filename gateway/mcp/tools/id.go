@@ -92,7 +92,7 @@ func link(console string, pages ...string) string {
 }
 
 func hitLink(ctx context.Context, hit *v1.Hit) string {
-	return link(inside.HitLink(scopeOf(ctx).Server, hit), hit.GetSourceUrl(), hit.GetOrigin())
+	return link(inside.LinksFor(ctx, scopeOf(ctx).Server).Hit(hit), hit.GetSourceUrl(), hit.GetOrigin())
 }
 
 const titleChars = 200

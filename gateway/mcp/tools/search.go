@@ -121,7 +121,7 @@ func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, err
 	}
 	d := doc.GetDocument()
 	out := fetchOut{ID: in.ID, Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document), Text: part.text,
-		URL: link(inside.DocumentLink(scopeOf(ctx).Server, p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
+		URL: link(inside.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
 	for key, value := range d.GetMetadata() {
 		out.Metadata[key] = clip(value, valueChars)
 	}

@@ -84,7 +84,7 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, err)
 		return
 	}
-	c := reply{relay: relay, text: &text{hits: relay.First.GetFound().GetHits(), server: inside.BaseURL(s.publicURL, r)},
+	c := reply{relay: relay, text: &text{hits: relay.First.GetFound().GetHits(), links: inside.LinksFor(r.Context(), inside.BaseURL(s.publicURL, r))},
 		head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
 	if in.Stream {
 		c.stream(in.StreamOptions.IncludeUsage)

@@ -44,7 +44,7 @@ type place struct {
 
 // text makes one text of an answer. Sources have numbers in the order in which they are named.
 type text struct {
-	server  string // its address, for links
+	links   inside.Links
 	hits    []*v1.Hit
 	numbers map[int32]int
 	sources []source
@@ -58,7 +58,7 @@ func (t *text) cite(hit int32) int {
 	}
 	h := t.hits[hit-1]
 	page := webAddress(h.GetSourceUrl())
-	link := cmp.Or(page, webAddress(inside.HitLink(t.server, h)))
+	link := cmp.Or(page, webAddress(t.links.Hit(h)))
 	s := source{Source: sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), link},
 		Document: []string{h.GetText()}, Distances: []float64{h.GetScore()}}
 	p := place{Source: s.Source.ID, Name: s.Source.Name, SourceURL: page, Document: h.GetDocument(), Version: h.GetVersion(),

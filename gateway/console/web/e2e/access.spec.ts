@@ -104,13 +104,15 @@ test("the audit is paged, filtered and exported, and verifying finds a changed r
 }) => {
   await admin.kb("handbook");
   await Promise.all(Array.from({ length: 50 }, () => admin.call("AccessService/ListWorkspaces")));
-  await expect.poll(async () => (await admin.call("AuditService/ListAuditEvents")).nextPageToken).toBeTruthy();
+  const listed = { filter: { method: "granary.v1.AccessService/ListWorkspaces" } };
+  await expect.poll(async () => (await admin.call("AuditService/ListAuditEvents", listed)).events?.length).toBe(50);
   await admin.call("AuditService/GetCheckpoint", { refresh: true });
   await open("/access/audit");
-  await expect(rows(page, "API calls").first()).toContainText("CreateKnowledgeBase");
+  await expect(rows(page, "API calls")).toHaveCount(50);
+  await expect(rows(page, "API calls").filter({ hasText: "CreateKnowledgeBase" })).toHaveCount(0);
   await button(page, "Next page").click();
   await page.reload();
-  await expect(rows(page, "API calls").first()).not.toContainText("CreateKnowledgeBase");
+  await expect(rows(page, "API calls").first()).toBeVisible();
   await page.getByLabel("Method").fill("KnowledgeBaseService/CreateKnowledgeBase");
   await page.keyboard.press("Enter");
   await expect(rows(page, "API calls")).toHaveText([/CreateKnowledgeBase/]);

@@ -16,11 +16,14 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
   admin,
   open,
 }) => {
-  await open("/kbs/handbook/ask");
+  await open("/kbs/handbook/search");
   await tabTo(page.getByLabel("Query"));
   await whileAway(page, server, () => page.keyboard.type("soup Fridays\n"));
   const hit = page.getByRole("article", { name: "Hit 1" });
   await expect(hit.locator("mark")).toHaveText(["soup", "Fridays"]);
+  await expect(hit.getByText("Menu")).toHaveText("Canteen › Menu");
+  await expect(hit).not.toContainText("#");
+  await expect(hit.getByRole("img", { name: "Text" })).toBeVisible();
   await expect(hit).toContainText(/Score 0\.\d+ · keyword 0\.\d+ .* semantic 0\.\d+/);
   await expect(page.getByRole("article", { name: "Hit 2" })).toContainText(markup);
   await tabTo(page.getByText("Query plan"), "Enter");
@@ -45,7 +48,7 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
 });
 
 test("N3: a search as of a revision does not find what came later", async ({ page, open }) => {
-  await open("/kbs/handbook/ask?q=soup");
+  await open("/kbs/handbook/ask?q=soup"); // the address of earlier releases
   await expect(page.getByRole("article")).toHaveCount(3);
   await page.getByLabel("As of revision").fill("1");
   await page.keyboard.press("Enter");
@@ -53,10 +56,12 @@ test("N3: a search as of a revision does not find what came later", async ({ pag
   await page.getByLabel("As of revision").fill("999");
   await page.keyboard.press("Enter");
   await expect(page.getByRole("alert")).toContainText("REVISION_NOT_REACHED");
+  await page.getByRole("link", { name: "Chat" }).click();
+  await expect(page.getByText("provider: ollama")).toBeVisible();
 });
 
 test("J1: two settings stand side by side, and a wrong filter says why", async ({ page, open }) => {
-  await open("/kbs/handbook/ask?q=soup");
+  await open("/kbs/handbook/search?q=soup");
   await page.getByRole("button", { name: "Compare settings" }).click();
   await page.reload();
   const a = page.getByRole("region", { name: "Results A" });
@@ -81,7 +86,7 @@ for (const [label, program] of [
     test.skip(label === "Python" && !env.PYTHONPATH, "make test brings the client for Python");
     const q = 'it\'s "soup" $(echo no) 100% & \\ 🍮';
     await open(
-      `/kbs/handbook/ask?${new URLSearchParams({ q, filter: 'type = "text/markdown"', mode: "keyword", hits: "1", copy: "1" })}`,
+      `/kbs/handbook/search?${new URLSearchParams({ q, filter: 'type = "text/markdown"', mode: "keyword", hits: "1", copy: "1" })}`,
     );
     await expect(page.getByLabel("Query")).toHaveValue(q);
     await page.getByRole("button", { name: `Copy ${label}` }).click();

@@ -1,7 +1,7 @@
 import type { RequestListener } from "node:http";
 import { json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
-import { test as base, expect, looksRight, markup, tabTo, whileAway } from "./harness";
+import { test as base, Caller, expect, looksRight, markup, tabTo, whileAway } from "./harness";
 import { Cluster } from "./harness/cluster";
 import { button, confirm, rows } from "./harness/controls";
 import { withNeighbour } from "./harness/neighbour";
@@ -87,7 +87,12 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
   await expect(card("n2")).toContainText(/live.*started.*Partitions[45]\d %/);
 });
 
-test("a single server shows what it has, and offers no moves (J1, J3)", async ({ page, open, admin, server }) => {
+test("a single server shows what it has, offers no moves, and manages tenants (J1, J3)", async ({
+  page,
+  open,
+  admin,
+  server,
+}) => {
   await open(`/cluster?tenant=${admin.tenant}`);
   await expect(page.getByText("Standalone server")).toBeVisible();
   await whileAway(page, server);
@@ -99,8 +104,32 @@ test("a single server shows what it has, and offers no moves (J1, J3)", async ({
   await looksRight(page, "cluster-alone");
   await button(page, "Clear").click();
   await expect(page.getByRole("textbox", { name: "Tenant" })).toHaveValue("");
+  await admin.call("KnowledgeBaseService/DeleteKnowledgeBase", { name: "handbook" });
+  await expect(button(page, `${admin.tenant}/handbook`)).toBeHidden();
   await tabTo(page.getByRole("link", { name: "Scaling" }), "Enter");
   await expect(page.getByText("A standalone server has no scaling plan")).toBeVisible();
+
+  await page.getByRole("link", { name: "Tenants" }).click();
+  await button(page, "New tenant").click();
+  await page.getByRole("textbox", { name: "ID" }).fill("acme");
+  await confirm(page, "Create tenant");
+  const acme = new Caller(server, await page.locator("pre").innerText());
+  expect(await acme.call("AccessService/WhoAmI")).toMatchObject({ tenant: "tenants/acme" });
+  const row = rows(page, "Tenants").filter({ hasText: "acme" });
+  await button(page, "Edit: acme").click();
+  await page.getByLabel("Tier").selectOption("professional");
+  await confirm(page, "Save");
+  await button(page, "Suspend: acme").click();
+  await confirm(page, "Suspend");
+  await expect(row).toContainText(/professional.*suspended/);
+  await looksRight(page, "cluster-tenants");
+  await button(page, "Resume: acme").click();
+  await expect(row).toContainText("active");
+  await button(page, "Delete: acme").click();
+  await page.getByLabel("to confirm").fill("acme");
+  await confirm(page, "Delete");
+  await button(page, "Restore: acme").click();
+  await expect(row).toContainText("active");
 });
 
 test("a document that was given up is listed and processed again (J1)", async ({ page, open }) => {

@@ -24,7 +24,7 @@ test.afterAll(async () => {
   await server.remove();
 });
 
-const question = (): string => `${server.url}/console/kbs/plans/ask?q=launch+%26+when`;
+const question = (): string => `${server.url}/console/kbs/plans/search?q=launch+%26+when`;
 const answered = (page: Page) => expect(page.getByRole("article", { name: "Hit 1" })).toContainText("March");
 
 async function signIn(page: Page, issuer: string, choice = "Allow"): Promise<void> {

@@ -1,4 +1,8 @@
-import { expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { binary, env, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { findViolations } from "./harness/axe";
+import { button, confirm, rows } from "./harness/controls";
 
 test("J1 J3: knowledge bases show their documents, failures and the limits", async ({ page, admin, open }) => {
   await admin.kb(
@@ -62,4 +66,64 @@ test("J1: a viewer turns pages, and a screen first opened without a server comes
   await expect(page.getByRole("button", { name: /New|Delete/ })).toHaveCount(0);
   await whileAway(page, server, () => page.getByRole("link", { name: "Search m" }).click());
   await expect(page.getByLabel("Query")).toBeVisible();
+});
+
+test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule", async ({ page, admin, open }) => {
+  await admin.kb("handbook", {}, { config: { retrieval: { diversity: 0.2, topN: 7 } } });
+  await open("/kbs/handbook/settings");
+  await page.getByLabel("Name", { exact: true }).fill("Staff handbook");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Staff handbook");
+  const search = page.getByRole("region", { name: "Search" });
+  await search.getByLabel("Max hits").fill("");
+  await search.getByLabel("Mode").selectOption("Keyword");
+  await button(search, "Save").click();
+  await expect(search.getByRole("status")).toHaveText("Saved");
+  const { knowledgeBase } = await admin.call("KnowledgeBaseService/GetKnowledgeBase", { name: "handbook" });
+  expect(knowledgeBase.config.retrieval).toEqual({ diversity: 0.2, mode: "SEARCH_MODE_KEYWORD" });
+
+  await button(page, "Create a rule").click();
+  await page.getByRole("textbox", { name: "ID" }).fill("payroll");
+  await page.getByLabel("Allow").fill("group:finance\n\nnobody");
+  await confirm(page, "Save");
+  await page.getByRole("link", { name: "Documents" }).click();
+  await button(page, "Restrict access").click();
+  await page.getByLabel("Named rule").fill("payroll");
+  await confirm(page, "Apply");
+  const file = { name: "pay.txt", mimeType: "", buffer: Buffer.from("Salaries are paid monthly.") };
+  await page.locator("input[type=file][multiple]").setInputFiles(file);
+  await expect(page.getByText("1 added")).toBeVisible();
+  await admin.processed("handbook");
+  const found = async (user: string) => {
+    const request = { knowledgeBase: "handbook", query: "salaries", asUser: { user, groups: ["finance"] } };
+    return (await admin.call("SearchService/Search", request)).hits?.length ?? 0;
+  };
+  expect(await found("ada")).toBe(0);
+
+  await page.getByRole("link", { name: "Settings" }).click();
+  await button(page, "Edit: payroll").click();
+  await expect(page.getByLabel("Allow")).toHaveValue("group:finance\n\nnobody");
+  await page.getByLabel("Allow").fill("group:finance");
+  await page.getByLabel("Deny").fill("user:bob");
+  await confirm(page, "Save");
+  await expect(rows(page, "Access rules")).toContainText("user:bob");
+  expect([await found("ada"), await found("bob")]).toEqual([1, 0]);
+  await looksRight(page, "settings");
+  const [saved] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
+  const input = readFileSync(await saved.path());
+  const client = { ...env, GRANARY_SERVER: admin.server.url, GRANARY_TOKEN: admin.token };
+  execFileSync(binary, ["kb", "import", "copy"], { input, env: client, stdio: "pipe" });
+  expect((await admin.call("DocumentService/ListDocuments", { parent: "copy" })).documents).toHaveLength(1);
+
+  // The accessibility check can fail: with all rules and with some, and inside a shadow root like the widget's.
+  await page.getByRole("main").evaluate((main) => {
+    const faint = Object.assign(document.createElement("p"), { textContent: "Faint text" });
+    faint.style.cssText = "color: #ddd; background: #fff";
+    const host = document.createElement("div");
+    host.attachShadow({ mode: "open" }).append(document.createElement("button"), faint);
+    main.prepend(host);
+  });
+  const violated = async (rules?: string[]) => (await findViolations(page, rules)).map((text) => text.split(":")[0]);
+  expect(await violated()).toEqual(["button-name", "color-contrast"]);
+  expect(await violated(["color-contrast"])).toEqual(["color-contrast"]);
 });

@@ -66,16 +66,26 @@ export async function looksRight(page: Page, name: string): Promise<void> {
     const look = `${name}-${width}-${colorScheme}`;
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme });
-    await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
+    if (page.url().includes("/console/")) {
+      await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
+    }
     if (process.env.CONSOLE_TEST_SHOTS !== "0") {
       const path = join(root, `build/console/shots/${look}.png`);
       await page.screenshot({ path, fullPage: true, animations: "disabled", caret: "initial" });
     }
     expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), look).toBeLessThanOrEqual(width);
+    expect.soft(await page.evaluate(clippedTexts), look).toEqual([]);
     // All rules once for each width; the dark differs in its colours only.
     const rules = colorScheme === "dark" ? ["color-contrast", "link-in-text-block"] : undefined;
     expect.soft(await findViolations(page, rules), look).toEqual([]);
   }
+}
+
+/** The labels of buttons and badges that are cut off. Runs in the page. */
+function clippedTexts(): string[] {
+  return [...document.querySelectorAll(".mantine-Button-label, .mantine-Badge-label")]
+    .filter((label) => label.scrollWidth > label.clientWidth + 1)
+    .map((label) => label.textContent);
 }
 
 /** Reaches an element by the Tab key alone, and presses a key there. */

@@ -16,7 +16,10 @@ const KnowledgeBases = lazy(() => import("../screens/kbs/KnowledgeBases"));
 const Documents = lazy(() => import("../screens/documents/Documents"));
 const Document = lazy(() => import("../screens/document/Document"));
 const Ask = lazy(() => import("../screens/ask/Ask"));
+const Chat = lazy(() => import("../screens/chat/Chat"));
 const Quality = lazy(() => import("../screens/quality/Quality"));
+const Embed = lazy(() => import("../screens/settings/Embed"));
+const Settings = lazy(() => import("../screens/settings/Settings"));
 const Access = lazy(() => import("../screens/access/Access"));
 const Cluster = lazy(() => import("../screens/cluster/Cluster"));
 
@@ -48,8 +51,14 @@ export function Screens(): ReactNode {
           <Route path="/kbs/:kb">{({ kb }) => <Redirect to={`/kbs/${kb}/documents`} replace />}</Route>
           <Route path="/kbs/:kb/documents">{({ kb }) => <Documents key={kb} kb={kb} />}</Route>
           <Route path="/kbs/:kb/documents/:doc">{({ kb, doc }) => <Document key={path} kb={kb} doc={doc} />}</Route>
-          <Route path="/kbs/:kb/ask">{({ kb }) => <Ask key={kb} kb={kb} />}</Route>
+          <Route path="/kbs/:kb/search">{({ kb }) => <Ask key={kb} kb={kb} />}</Route>
+          <Route path="/kbs/:kb/ask">
+            {({ kb }) => <Redirect to={`/kbs/${kb}/search${location.search}`} replace />}
+          </Route>
+          <Route path="/kbs/:kb/chat">{({ kb }) => <Chat key={kb} kb={kb} />}</Route>
           <Route path="/kbs/:kb/quality/:tab?">{({ kb, tab }) => <Quality key={kb} kb={kb} tab={tab} />}</Route>
+          <Route path="/kbs/:kb/widget">{({ kb }) => <Embed key={kb} kb={kb} />}</Route>
+          <Route path="/kbs/:kb/settings">{({ kb }) => <Settings key={kb} kb={kb} />}</Route>
           <Route path="/access/:tab?">{({ tab }) => <Access tab={tab} />}</Route>
           <Route>
             <Page title="Page not found">

@@ -7,7 +7,14 @@ import { Loaded } from "./Loaded";
 import { Page } from "./Page";
 import { TabLinks } from "./TabLinks";
 
-const tabs = { documents: "Documents", ask: "Search", quality: "Quality" };
+const tabs = {
+  documents: "Documents",
+  search: "Search",
+  chat: "Chat",
+  quality: "Quality",
+  widget: "Widget",
+  settings: "Settings",
+};
 
 const progressEveryMs = 10_000;
 

@@ -69,12 +69,13 @@ function Calls(): ReactNode {
   const filter = create(AuditFilterSchema, {
     from: timestampOf(address.get("from")),
     to: timestampOf(address.get("to")),
+    newestFirst: true,
     principal: address.get("who") ?? "",
     method: /^\w+Service\//.test(method) ? apiPackage + method : method,
   });
   const list = useRead(AuditService.method.listAuditEvents, { filter, pageToken: usePageToken() });
   return (
-    <Section title="API calls" about="Oldest first. New calls appear after a few seconds.">
+    <Section title="API calls" about="Newest first. New calls appear after a few seconds.">
       <Filter filter={filter} seen={list.data?.events ?? []} />
       <Loaded of={list}>
         {({ events }) => (

@@ -49,7 +49,7 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
 }
 
 /** Buttons that each say something. Pressing one twice says it once. */
-function Choices({ kb, choices }: { kb: string; choices: [label: string, said: Said][] }): ReactNode {
+export function Choices({ kb, choices }: { kb: string; choices: [label: string, said: Said][] }): ReactNode {
   const give = useChange(SearchService.method.giveFeedback, SearchService.method.listFeedback);
   return (
     <Group gap={4}>

@@ -2,8 +2,10 @@ import { Anchor, Group, Paper, Stack, Text } from "@mantine/core";
 import type { Hit } from "@v1/search_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
+import { markEnd, markStart, unmarked } from "../../text/marks";
+import { nameOf, trailOf, withoutHeadings } from "../../text/passage";
 import { documentPath } from "../../ui/address";
-import { idOf } from "../../ui/format";
+import { FileIcon } from "../../ui/FileIcon";
 
 /** Hits with their citations. `below` adds to the last line of each. */
 export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => ReactNode }): ReactNode {
@@ -15,13 +17,14 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
             <Text span c="dimmed">
               {i + 1}.{" "}
             </Text>
+            <FileIcon mediaType={hit.mediaType} />
             <Anchor component={Link} to={citationPath(hit)} fw={600} underline="always">
-              {hit.displayName || hit.title || idOf(hit.document)}
+              {nameOf(hit)}
               {hit.page > 0 && `, page ${hit.page}`}
             </Anchor>
           </Text>
           <Text size="xs" c="dimmed" className="written">
-            {hit.headings.join(" › ")}
+            {trailOf(hit, nameOf(hit))}
           </Text>
           <Text size="sm" my="xs" maw="100ch" className="written" dir="auto">
             {highlighted(hit)}
@@ -47,16 +50,16 @@ function citationPath({ document, version, chunk, page, start, end }: Hit): stri
 function highlighted(hit: Hit): ReactNode[] {
   const text = new TextEncoder().encode(hit.text);
   const decoder = new TextDecoder();
-  const parts: ReactNode[] = [];
+  const part = (from: number, to?: number): string => unmarked(decoder.decode(text.subarray(from, to)));
+  let marked = "";
   let at = 0;
   for (const { start, end } of hit.highlights) {
     if (end > at) {
-      parts.push(
-        decoder.decode(text.subarray(at, start)),
-        <mark key={end}>{decoder.decode(text.subarray(Math.max(at, start), end))}</mark>,
-      );
+      marked += part(at, start) + markStart + part(Math.max(at, start), end) + markEnd;
       at = end;
     }
   }
-  return [...parts, decoder.decode(text.subarray(at))];
+  return withoutHeadings(marked + part(at), hit.headings)
+    .split(/\uFDD0([^\uFDD1]*)\uFDD1/)
+    .map((part, i) => (i % 2 ? <mark key={String(i)}>{part}</mark> : unmarked(part)));
 }

@@ -11,7 +11,18 @@ const PdfView = lazy(() => import("./PdfView"));
 
 const MAX_QUOTE = 16 << 10;
 
-export function Content({ document, asPages }: { document: Document; asPages: boolean }): ReactNode {
+/** A PDF is loaded whole. A larger one is only when somebody asks for its pages. */
+const LARGE_PDF = 32 << 20;
+
+export function opensAsPages({ mediaType, sizeBytes }: Document): boolean {
+  return mediaType === "application/pdf" && sizeBytes <= LARGE_PDF;
+}
+
+export function Content({
+  document,
+  asPages,
+  alone,
+}: Pick<View, "document" | "alone"> & { asPages: boolean }): ReactNode {
   const { replaced, ...view } = useView(document);
   if (!document.searchableVersion) {
     return (
@@ -25,7 +36,7 @@ export function Content({ document, asPages }: { document: Document; asPages: bo
   return (
     <Stack>
       {replaced && <Replaced document={document} place={replaced} />}
-      <AtPlace {...view} asPages={asPages} />
+      <AtPlace {...view} alone={alone} asPages={asPages} />
     </Stack>
   );
 }

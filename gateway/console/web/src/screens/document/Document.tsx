@@ -10,7 +10,7 @@ import { Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
 import { StateBadge } from "../../ui/StateBadge";
 import { Actions } from "./Actions";
-import { Content } from "./Content";
+import { Content, opensAsPages } from "./Content";
 import { Details } from "./Details";
 import { useFollowed } from "./follow";
 import { Gone } from "./Gone";
@@ -63,13 +63,10 @@ function Summary({ document }: { document: Stored }): ReactNode {
   );
 }
 
-/** A PDF is loaded whole. A larger one is only when somebody asks for its pages. */
-const LARGE_PDF = 32 << 20;
-
 function Views({ document }: { document: Stored }): ReactNode {
   const [address, change] = useAddress();
   const isPdf = document.mediaType === "application/pdf";
-  const content = isPdf && document.sizeBytes <= LARGE_PDF ? "pages" : "text";
+  const content = opensAsPages(document) ? "pages" : "text";
   const tabs = [...(isPdf ? ["pages"] : []), "text", "history", "details"];
   const tab = tabs.find((tab) => tab === address.get("tab")) ?? (document.searchableVersion ? content : "history");
   return (

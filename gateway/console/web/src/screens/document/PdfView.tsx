@@ -1,9 +1,9 @@
-import { Alert } from "@mantine/core";
+import { Alert, Group, Loader } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { Chunk, Document } from "@v1/document_pb";
 import type { PDFDocumentProxy } from "pdfjs-dist";
 import { type ReactNode, useEffect, useState } from "react";
-import { Problem, Waiting } from "../../ui/Loaded";
+import { Problem } from "../../ui/Loaded";
 import { ChunkList } from "./ChunkList";
 import { runsOf } from "./locate";
 import { Pager, Pane } from "./Pane";
@@ -14,7 +14,7 @@ import { sourceOf } from "./source";
 import { markOf } from "./text";
 
 /** A page of a PDF beside the chunks that are on it. */
-export default function PdfView({ document, place, go, select }: View): ReactNode {
+export default function PdfView({ document, place, alone, go, select }: View): ReactNode {
   const { pdf, source, unreadable } = usePdf(document);
   const pages = pdf?.numPages ?? document.pages;
   const page = Math.max(1, Math.min(place.page ?? 1, pages));
@@ -33,7 +33,12 @@ export default function PdfView({ document, place, go, select }: View): ReactNod
             This page cannot be rendered. Open the Text tab to see its extracted text.
           </Alert>
         )}
-        {!pdf && !broken && !source.error && <Waiting />}
+        {!drawn && !broken && !source.error && (
+          <Group className="pdf-loading" role="status" aria-label="Loading" gap="xs" fz="sm">
+            <Loader size="xs" />
+            Loading page {page}
+          </Group>
+        )}
         <PdfPage
           frame={frame}
           drawn={drawn}
@@ -43,7 +48,7 @@ export default function PdfView({ document, place, go, select }: View): ReactNod
           onNext={page < pages ? () => go({ page: page + 1 }) : undefined}
         />
       </Pane>
-      <ChunkList key={page} chunks={chunks} total={total} selected={place.chunk} onSelect={onSelect} />
+      {!alone && <ChunkList key={page} chunks={chunks} total={total} selected={place.chunk} onSelect={onSelect} />}
     </div>
   );
 }

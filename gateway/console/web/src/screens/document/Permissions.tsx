@@ -1,14 +1,15 @@
-import { Button, Group, Paper, Text, Textarea, TextInput } from "@mantine/core";
+import { Button, Group, Paper, Text, TextInput } from "@mantine/core";
 import { type AccessRule, AccessRuleService } from "@v1/access_rule_pb";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type ReactNode, useState } from "react";
 import { useMay } from "../../api/caller";
 import { useRead } from "../../api/calls";
-import { lines, typed, useAsked } from "../../ui/asked";
+import { typed, useAsked } from "../../ui/asked";
 import { CallDialog } from "../../ui/CallDialog";
 import { Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
+import { describeAllow, RuleFields, ruleIn } from "../../ui/RuleFields";
 import { Facts } from "./Details";
 
 const { getAccessRule, explainAccess } = AccessRuleService.method;
@@ -28,7 +29,7 @@ export function Permissions({ document }: { document: Document }): ReactNode {
   );
   const facts = {
     Rule: id,
-    Allow: rule?.allow.map(({ principals }) => principals.join(", ") || "nobody").join("\nand one of: "),
+    Allow: rule && describeAllow(rule),
     Deny: rule?.deny.join(", "),
   };
   return (
@@ -43,8 +44,6 @@ export function Permissions({ document }: { document: Document }): ReactNode {
 }
 
 function ChangeAccess({ document, rule }: { document: Document; rule?: AccessRule }): ReactNode {
-  const id = document.access?.id ?? "";
-  const inline = id.startsWith("inline-");
   return (
     <CallDialog
       title="Change access"
@@ -57,25 +56,9 @@ function ChangeAccess({ document, rule }: { document: Document; rule?: AccessRul
         updateMask: { paths: ["access"] },
       })}
     >
-      <Textarea
-        name="allow"
-        label="Allow"
-        description="One user:ID or group:ID per line. A blank line starts another list that callers must also match."
-        rows={4}
-        defaultValue={inline ? rule?.allow.map(({ principals }) => principals.join("\n")).join("\n\n") : ""}
-        data-autofocus
-      />
-      <Textarea name="deny" label="Deny" rows={2} defaultValue={inline ? rule?.deny.join("\n") : ""} />
-      <TextInput name="rule" label="Named rule" description="Instead of the lists" defaultValue={inline ? "" : id} />
+      <RuleFields id={document.access?.id} rule={rule} />
     </CallDialog>
   );
-}
-
-function ruleIn(form: FormData): { id: string; allow: { principals: string[] }[]; deny: string[] } | undefined {
-  const [id, deny] = [typed(form, "rule"), lines(typed(form, "deny"))];
-  const lists = typed(form, "allow") || (deny.length > 0 ? "everyone" : "");
-  const allow = lists ? lists.split(/\n\s*\n/).map((list) => ({ principals: lines(list) })) : [];
-  return id || lists ? { id, allow, deny } : undefined;
 }
 
 function Explanation({ name }: { name: string }): ReactNode {

@@ -8,7 +8,7 @@ import { PART, useChunks, type View } from "./place";
 import { markOf, piecesOf, type Span } from "./text";
 
 /** A part of the extracted text beside its chunks. */
-export function TextView({ document, place, go, select }: View): ReactNode {
+export function TextView({ document, place, alone, go, select }: View): ReactNode {
   const asked = place.part ?? Math.floor((place.chunk ?? 0) / PART) + 1;
   // The document counts the chunks of its newest version, which need not be the one that is shown.
   const most = document.version === document.searchableVersion ? document.chunkCount : 2 ** 30;
@@ -29,13 +29,15 @@ export function TextView({ document, place, go, select }: View): ReactNode {
             )}
             <RunningText key={chunks[0]?.ordinal} chunks={chunks} mark={markOf(chunks, place)} onSelect={select} />
           </Pane>
-          <ChunkList
-            key={chunks[0]?.ordinal}
-            chunks={chunks}
-            total={totalSize}
-            selected={place.chunk}
-            onSelect={select}
-          />
+          {!alone && (
+            <ChunkList
+              key={chunks[0]?.ordinal}
+              chunks={chunks}
+              total={totalSize}
+              selected={place.chunk}
+              onSelect={select}
+            />
+          )}
         </div>
       )}
     </Loaded>

@@ -63,6 +63,8 @@ export const nowhere: Changes = { version: "", chunk: "", page: "", part: "", fr
 export interface View {
   document: Document;
   place: Place;
+  /** Leaves out the list of chunks. */
+  alone?: boolean;
   go(to: Changes): void;
   select(chunk: Chunk, page?: number): void;
 }

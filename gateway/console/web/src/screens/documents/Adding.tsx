@@ -4,36 +4,50 @@ import { useValue } from "../../api/value";
 import { useAddress } from "../../ui/address";
 import { Dialog } from "../../ui/Dialog";
 import { count } from "../../ui/format";
+import type { Rule } from "../../ui/RuleFields";
 import { DropZone } from "./DropZone";
 import { outcomes, type Queue, queueOf, type Tally, type Target } from "./queue";
-import { nameOf } from "./upload";
+import { nameOf, type Source } from "./upload";
+
+interface Props {
+  target: Target;
+  slim: boolean;
+  /** A source keeps the rule that it was added with, even if it is sent or retried later. */
+  access?: Rule;
+  children?: ReactNode;
+}
 
 /** Takes files, folders and URLs, and tells what became of them. */
-export function Adding({ target, slim, children }: { target: Target; slim: boolean; children?: ReactNode }): ReactNode {
+export function Adding({ target, slim, access, children }: Props): ReactNode {
   const [address, change] = useAddress();
   const queue = queueOf(target);
+  const add = (sources: Source[], leftOut = 0): void =>
+    queue.add(
+      sources.map((source) => ({ ...source, access })),
+      leftOut,
+    );
   return (
     <>
-      <DropZone slim={slim} onPick={({ files, leftOut }) => queue.add(files, leftOut)}>
+      <DropZone slim={slim} onPick={({ files, leftOut }) => add(files, leftOut)}>
         <Button variant="default" onClick={() => change({ do: "urls" }, { replace: true })}>
           Add URLs
         </Button>
         {children}
       </DropZone>
       <Report queue={queue} />
-      {address.get("do") === "urls" && <Urls queue={queue} onClose={() => change({ do: "" }, { replace: true })} />}
+      {address.get("do") === "urls" && <Urls onAdd={add} onClose={() => change({ do: "" }, { replace: true })} />}
     </>
   );
 }
 
-function Urls({ queue, onClose }: { queue: Queue; onClose(): void }): ReactNode {
+function Urls({ onAdd, onClose }: { onAdd(sources: Source[]): void; onClose(): void }): ReactNode {
   const [wrong, setWrong] = useState<string>();
   function add(form: FormData): void {
     const urls = [...new Set(String(form.get("urls")).split(/\s+/).filter(Boolean))];
     const other = urls.find((url) => !/^https?:\/\/./i.test(url));
     setWrong(other);
     if (!other) {
-      queue.add(urls.map((url) => ({ url })));
+      onAdd(urls.map((url) => ({ url })));
       onClose();
     }
   }

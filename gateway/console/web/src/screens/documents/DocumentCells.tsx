@@ -1,8 +1,9 @@
-import { Anchor, Checkbox, Progress, Text } from "@mantine/core";
+import { Anchor, Checkbox, Group, Progress, Text } from "@mantine/core";
 import { type Document, DocumentState } from "@v1/document_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
 import { documentPath } from "../../ui/address";
+import { FileIcon } from "../../ui/FileIcon";
 import { bytes, count, idOf, words } from "../../ui/format";
 import { StateBadge } from "../../ui/StateBadge";
 import { When } from "../../ui/When";
@@ -27,9 +28,12 @@ export function DocumentCells({ document, selection }: { document: Document; sel
         </td>
       )}
       <td className="name">
-        <Anchor component={Link} to={documentPath(document.name)} title={name} size="sm" fw={500} truncate>
-          {name}
-        </Anchor>
+        <Group gap={0} wrap="nowrap">
+          <FileIcon mediaType={document.mediaType} />
+          <Anchor component={Link} to={documentPath(document.name)} title={name} size="sm" fw={500} truncate>
+            {name}
+          </Anchor>
+        </Group>
         <Text size="xs" c={failed ? "red" : "dimmed"} className="remark" title={document.error?.message}>
           {failed ? document.error?.message : (whyItWaits(document) ?? facts(document))}
         </Text>

@@ -16,6 +16,7 @@ import { firstRow, useFilter } from "./filter";
 import type { Target } from "./queue";
 import { useRows } from "./rows";
 import { useSelection } from "./selection";
+import { UploadRule, useUploadRule } from "./UploadRule";
 import { upload } from "./upload";
 
 const Drafts = lazy(() => import("./drafts/Drafts"));
@@ -49,16 +50,18 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   const { read, lost } = useRows(kb, filter, firstRow(address));
   const selection = useSelection(read.data?.total ?? 0);
   const mayEdit = useMay("editor", base);
+  const access = useUploadRule(base.uid);
   const empty = read.data && !read.data.filter.nameContains && !Object.keys(read.data.counts).length;
   return (
     <>
       {mayEdit && (
-        <Adding target={targetOf(kb, base)} slim={!empty}>
+        <Adding target={targetOf(kb, base)} slim={!empty} access={access}>
           <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
             Drafts
           </Button>
         </Adding>
       )}
+      {mayEdit && <UploadRule uid={base.uid} />}
       {!empty && <Filters filter={filter} counts={read.data?.counts} />}
       <Problem error={!read.error && lost} />
       <Loaded of={read}>

@@ -4,10 +4,11 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type CreateDocumentResponse, DocumentService } from "@v1/document_pb";
 import { api } from "../../api/calls";
+import type { Rule } from "../../ui/RuleFields";
 import type { Picked } from "./picked";
 
 /** A file, or the address of a web page. */
-export type Source = Picked | { url: string };
+export type Source = (Picked | { url: string }) & { access?: Rule };
 
 export interface Sending {
   signal?: AbortSignal;
@@ -37,7 +38,7 @@ export async function requestFor(kb: string, source: Source, sending: Sending) {
   const name = nameOf(source);
   // Pages without TLS have no crypto.subtle.
   const documentId = idWithHash(name, bytesToHex(sha256(utf8ToBytes(name))));
-  const spec = { knowledgeBase: kb, documentId, displayName: name.normalize().slice(-1024) };
+  const spec = { knowledgeBase: kb, documentId, displayName: name.normalize().slice(-1024), access: source.access };
   if ("url" in source) {
     return { spec, source: { case: "url", value: source.url } as const };
   }

@@ -51,7 +51,7 @@ export function KbCard({ base, onDelete }: { base: KnowledgeBase; onDelete(id: s
               Delete
             </Button>
           )}
-          <Button size="xs" variant="light" component={Link} to={`/kbs/${id}/ask`} aria-label={`Search ${id}`}>
+          <Button size="xs" variant="light" component={Link} to={`/kbs/${id}/search`} aria-label={`Search ${id}`}>
             Search
           </Button>
         </Group>

@@ -48,7 +48,7 @@ export function FeedbackList({ kb }: { kb: string }): ReactNode {
             </Rows>
           ) : (
             <Empty title={says ? "No feedback of this kind" : "No feedback yet"}>
-              <TextLink to={`/kbs/${kb}/ask`}>Run a search</TextLink> and mark the hits as relevant or not relevant.
+              <TextLink to={`/kbs/${kb}/search`}>Run a search</TextLink> and mark the hits as relevant or not relevant.
             </Empty>
           )
         }

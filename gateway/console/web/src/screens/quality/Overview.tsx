@@ -99,7 +99,7 @@ function Use({
         </div>
       ) : (
         <Empty title="No searches in this period">
-          <TextLink to={`/kbs/${kb}/ask`}>Run a search</TextLink> to see it here.
+          <TextLink to={`/kbs/${kb}/search`}>Run a search</TextLink> to see it here.
         </Empty>
       )}
     </>

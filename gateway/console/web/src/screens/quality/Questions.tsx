@@ -52,8 +52,8 @@ export function Questions({ kb }: { kb: string }): ReactNode {
               </Rows>
             ) : (
               <Empty title="No test questions yet">
-                Create one, or <TextLink to={`/kbs/${kb}/ask`}>run a search</TextLink> and mark a hit as relevant to get
-                a suggestion.
+                Create one, or <TextLink to={`/kbs/${kb}/search`}>run a search</TextLink> and mark a hit as relevant to
+                get a suggestion.
               </Empty>
             )
           }

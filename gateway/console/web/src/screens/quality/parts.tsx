@@ -68,7 +68,7 @@ export function Row({
 /** A question, which leads to what it finds today. */
 export function AskLink({ kb, query }: { kb: string; query: string }): ReactNode {
   return (
-    <Anchor component={Link} to={`/kbs/${kb}/ask${queryOf({ q: query })}`} size="sm" fw={600} className="written">
+    <Anchor component={Link} to={`/kbs/${kb}/search${queryOf({ q: query })}`} size="sm" fw={600} className="written">
       {query}
     </Anchor>
   );

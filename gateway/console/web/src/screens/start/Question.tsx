@@ -102,7 +102,7 @@ function Found({ kb, query, documents }: Props): ReactNode {
             </Alert>
           )}
           <HitList hits={hits} />
-          <Anchor component={Link} to={`/kbs/${kb}/ask${queryOf({ q: query })}`} size="sm">
+          <Anchor component={Link} to={`/kbs/${kb}/search${queryOf({ q: query })}`} size="sm">
             More results and search options
           </Anchor>
         </>

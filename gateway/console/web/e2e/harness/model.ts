@@ -1,0 +1,35 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+
+/** An LLM with OpenAI's streaming API, whose answers a test writes. */
+export class Model {
+  /** Returns the parts of the answer to a prompt. */
+  answer: (prompt: string) => AsyncIterable<string> | Iterable<string> = () => [];
+  private readonly server = createServer(async (request, response) => {
+    const { messages } = (await json(request)) as { messages: { content: string }[] };
+    const send = (choice: object) =>
+      response.write(`data: ${JSON.stringify({ model: "test", choices: [choice] })}\n\n`);
+    response.writeHead(200, { "Content-Type": "text/event-stream" });
+    for await (const content of this.answer(messages.map(({ content }) => content).join("\n"))) {
+      send({ delta: { content } });
+    }
+    send({ delta: {}, finish_reason: "stop" });
+    response.end("data: [DONE]\n\n");
+  });
+
+  /** Returns the `answers` section of a server's configuration. */
+  async start(): Promise<object> {
+    await once(this.server.listen(0, "127.0.0.1"), "listening");
+    return {
+      provider: "openai",
+      model: "test",
+      url: `http://127.0.0.1:${(this.server.address() as AddressInfo).port}/v1`,
+    };
+  }
+
+  stop(): void {
+    this.server.close().closeAllConnections();
+  }
+}

@@ -1,0 +1,95 @@
+import { Group, Loader, Stack, Text } from "@mantine/core";
+import { FeedbackKind, type Hit } from "@v1/search_pb";
+import { type ReactNode, useLayoutEffect, useRef } from "react";
+import { citedHits, renderAnswer } from "../../text/answer";
+import { element } from "../../text/dom";
+import { nameOf, trailOf } from "../../text/passage";
+import { useAddress } from "../../ui/address";
+import { FileIcon } from "../../ui/FileIcon";
+import { Problem } from "../../ui/Loaded";
+import { Choices } from "../ask/Feedback";
+import { citationOf } from "./Cited";
+import { caveatOf, type Turn } from "./conversation";
+
+/** How many hits stand in for an answer that cites none. */
+const closest = 3;
+
+export function Exchange({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetry(): void }): ReactNode {
+  const { question, hits, statements, streaming, end } = turn;
+  const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
+  const sources = cited.length === 0 && end ? hits.slice(0, closest) : cited;
+  const about = { query: question, document: cited[0]?.document, chunk: cited[0]?.chunk };
+  return (
+    <Stack component="article" aria-label={question} gap="sm">
+      <Text className="chat-question written" dir="auto">
+        {question}
+      </Text>
+      {statements.length > 0 && <Statements turn={turn} />}
+      {streaming ? (
+        <Group gap="xs" c="dimmed" fz="sm">
+          <Loader size="xs" type="dots" />
+          {hits.length ? "Writing the answer" : "Searching"}
+        </Group>
+      ) : (
+        caveatOf(turn) && <Text c="dimmed">{caveatOf(turn)}</Text>
+      )}
+      <Problem error={turn.error} retry={onRetry} />
+      {sources.length > 0 && <Sources hits={sources} title={cited.length ? "Sources" : "Closest passages"} />}
+      {end && (
+        <Choices
+          kb={kb}
+          choices={[
+            ["Helpful", { ...about, kind: FeedbackKind.RIGHT }],
+            ["Not helpful", { ...about, kind: cited.length ? FeedbackKind.WRONG : FeedbackKind.MISSING }],
+          ]}
+        />
+      )}
+    </Stack>
+  );
+}
+
+function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): ReactNode {
+  const box = useRef<HTMLDivElement>(null);
+  const [, go] = useAddress();
+  useLayoutEffect(() => {
+    function cite(position: number, number: number): Node {
+      const hit = hits[position - 1] as Hit;
+      const ariaLabel = `Source ${number}: ${nameOf(hit)}`;
+      const onclick = (): void => go(citationOf(hit));
+      return element("button", { className: "citation", ariaLabel, title: nameOf(hit), onclick }, String(number));
+    }
+    box.current?.replaceChildren(renderAnswer(statements, cite, "(no source)"));
+  }, [statements, hits, go]);
+  return <div ref={box} aria-busy={streaming} />;
+}
+
+function Sources({ hits, title }: { hits: Hit[]; title: string }): ReactNode {
+  const [address, go] = useAddress();
+  return (
+    <Stack gap={4} role="group" aria-label={title}>
+      <Text size="xs" fw={600} c="dimmed">
+        {title}
+      </Text>
+      {hits.map((hit, i) => {
+        const place = citationOf(hit);
+        const open = address.get("document") === place.document && address.get("from") === String(place.from);
+        return (
+          <button
+            key={`${hit.document}#${hit.chunk}`}
+            type="button"
+            className="chat-source"
+            aria-current={open}
+            onClick={() => go(place)}
+          >
+            <span className="citation">{i + 1}</span>
+            <FileIcon mediaType={hit.mediaType} />
+            <span>
+              <b>{nameOf(hit)}</b>
+              {hit.page > 0 && `, page ${hit.page}`} <small>{trailOf(hit, nameOf(hit))}</small>
+            </span>
+          </button>
+        );
+      })}
+    </Stack>
+  );
+}

@@ -1,0 +1,88 @@
+import { type AnswerEnd, AnswerOutcome, type AnswerStatement, AskService } from "@v1/ask_pb";
+import type { Hit } from "@v1/search_pb";
+import { api } from "../../api/calls";
+import { session } from "../../api/session";
+import { Value } from "../../api/value";
+import { answerText } from "../../text/answer";
+
+/** A question, and as much of its answer as has arrived. */
+export interface Turn {
+  id: number;
+  question: string;
+  hits: Hit[];
+  statements: AnswerStatement[];
+  end?: AnswerEnd;
+  error?: unknown;
+  streaming: boolean;
+}
+
+const historyTurns = 20;
+
+/** A chat with one knowledge base. It lives outside React, so that it continues while other screens are shown. */
+export class Conversation {
+  readonly turns = new Value<Turn[]>([]);
+  private running = new AbortController();
+  private lastId = 0;
+
+  constructor(private readonly knowledgeBase: string) {}
+
+  async ask(question: string): Promise<void> {
+    this.stop();
+    this.running = new AbortController();
+    const { signal } = this.running;
+    const earlier = this.turns.get().filter(({ error }) => !error);
+    const history = earlier
+      .slice(-historyTurns)
+      .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
+    let turn: Turn = { id: ++this.lastId, question, hits: [], statements: [], streaming: true };
+    const update = (changes: Partial<Turn>): void => {
+      turn = { ...turn, ...changes };
+      this.turns.set(this.turns.get().map((each) => (each.id === turn.id ? turn : each)));
+    };
+    this.turns.set([...earlier, turn]);
+    try {
+      const request = { knowledgeBase: this.knowledgeBase, question, history };
+      for await (const { item } of api(AskService).ask(request, { signal })) {
+        if (item.case === "found") update({ hits: item.value.hits });
+        if (item.case === "statement") update({ statements: [...turn.statements, item.value] });
+        if (item.case === "end") update({ end: item.value });
+      }
+    } catch (error) {
+      update({ error: signal.aborted ? undefined : error });
+    }
+    update({ streaming: false });
+  }
+
+  stop(): void {
+    this.running.abort();
+  }
+
+  clear(): void {
+    this.stop();
+    this.turns.set([]);
+  }
+}
+
+/** What the reader must know about a finished answer, if anything. */
+export function caveatOf({ end, error }: Turn): string {
+  if (!end) {
+    return error ? "" : "Stopped.";
+  }
+  const message = end.outcome === AnswerOutcome.ANSWERED ? "" : end.message;
+  return message || (end.cutShort ? "The answer was cut off at the length limit." : "");
+}
+
+const conversations = new Map<string, Conversation>();
+
+export function conversationOf(knowledgeBase: string, uid: string): Conversation {
+  const conversation = conversations.get(uid) ?? new Conversation(knowledgeBase);
+  conversations.set(uid, conversation);
+  return conversation;
+}
+
+// The next user must not see the previous user's answers.
+session.subscribe(() => {
+  for (const conversation of conversations.values()) {
+    conversation.clear();
+  }
+});

@@ -1,0 +1,101 @@
+import { Button, Paper, Text, TextInput } from "@mantine/core";
+import { type AccessRule, AccessRuleService } from "@v1/access_rule_pb";
+import type { ReactNode } from "react";
+import { useRead } from "../../api/calls";
+import { useAsked } from "../../ui/asked";
+import { CallDialog } from "../../ui/CallDialog";
+import { count } from "../../ui/format";
+import { Loaded } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
+import { describeAllow, ListFields, ruleIn } from "../../ui/RuleFields";
+
+const { listAccessRules, setAccessRule, deleteAccessRule } = AccessRuleService.method;
+
+function clamped(text: string): ReactNode {
+  return (
+    <Text size="sm" lineClamp={4} className="written">
+      {text || "–"}
+    </Text>
+  );
+}
+
+const columns: Columns<AccessRule> = {
+  Rule: ({ id }) => <b>{id}</b>,
+  Allow: (rule) => clamped(describeAllow(rule)),
+  Deny: ({ deny }) => clamped(deny.join(", ")),
+  Documents: ({ documentCount }) => count(documentCount),
+};
+
+/** The named access rules of a knowledge base. */
+export function Rules({ kb }: { kb: string }): ReactNode {
+  const list = useRead(listAccessRules, { knowledgeBase: kb, pageToken: usePageToken() });
+  const { dialog, about, open } = useAsked();
+  const chosen = list.data?.rules.find(({ id }) => id === about);
+  const actions = ({ id }: AccessRule): ReactNode => (
+    <>
+      <RowAction verb="Edit" of={id} onClick={() => open("rule", id)} />
+      <RowAction verb="Delete" of={id} onClick={() => open("delete", id)} />
+    </>
+  );
+  return (
+    <Paper p="md">
+      <Section
+        title="Access rules"
+        about="Documents share a named rule. A change applies to all of them at once."
+        actions={
+          <Button variant="default" onClick={() => open("rule")}>
+            Create a rule
+          </Button>
+        }
+      >
+        <Loaded of={list}>
+          {({ rules }) => (
+            <Records label="Access rules" rows={rules} keyOf={({ id }) => id} columns={columns} actions={actions} />
+          )}
+        </Loaded>
+        <Pager next={list.data?.nextPageToken} />
+      </Section>
+      {dialog === "rule" && (chosen || !about) && <EditRule kb={kb} rule={chosen} />}
+      {dialog === "delete" && (
+        <CallDialog
+          title={`Delete the rule ${about}?`}
+          says="A rule can be deleted only if no document has it."
+          action="Delete rule"
+          danger
+          method={deleteAccessRule}
+          outdates={listAccessRules}
+          request={() => ({ knowledgeBase: kb, id: about })}
+        />
+      )}
+    </Paper>
+  );
+}
+
+/** Without a rule, it creates one. */
+function EditRule({ kb, rule }: { kb: string; rule?: AccessRule }): ReactNode {
+  return (
+    <CallDialog
+      title={rule ? `Edit the rule ${rule.id}` : "Create a rule"}
+      says={rule && `This changes who can see ${count(rule.documentCount, "document")}.`}
+      action="Save"
+      method={setAccessRule}
+      outdates={listAccessRules}
+      request={(form) => ({ knowledgeBase: kb, rule: ruleIn(form) })}
+    >
+      {rule ? (
+        <input type="hidden" name="rule" value={rule.id} />
+      ) : (
+        <TextInput
+          name="rule"
+          label="ID"
+          description="A rule that already has this ID is replaced"
+          required
+          maxLength={128}
+          data-autofocus
+        />
+      )}
+      <ListFields rule={rule} autofocus={rule && true} />
+    </CallDialog>
+  );
+}

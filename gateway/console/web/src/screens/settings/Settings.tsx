@@ -1,0 +1,57 @@
+import { Button, Paper, Stack } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { ArchiveService } from "@v1/archive_pb";
+import type { KnowledgeBase } from "@v1/knowledge_base_pb";
+import type { ReactNode } from "react";
+import { useMay } from "../../api/caller";
+import { api } from "../../api/calls";
+import { KbPage } from "../../ui/KbPage";
+import { Problem } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { save } from "../../ui/save";
+import { Chunking, Naming, Retrieval } from "./forms";
+import { Rules } from "./Rules";
+
+export default function Settings({ kb }: { kb: string }): ReactNode {
+  return <KbPage kb={kb}>{(base) => <Sections kb={kb} base={base} />}</KbPage>;
+}
+
+function Sections({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
+  const admin = useMay("admin", base);
+  return (
+    <Stack maw={860}>
+      <Naming base={base} />
+      <Retrieval base={base} />
+      <Chunking base={base} />
+      {admin && <Rules kb={kb} />}
+      <Export kb={kb} />
+    </Stack>
+  );
+}
+
+function Export({ kb }: { kb: string }): ReactNode {
+  const saving = useMutation({
+    async mutationFn() {
+      const parts: Blob[] = [];
+      for await (const { data } of api(ArchiveService).exportKnowledgeBase({ name: kb }, { timeoutMs: 0 })) {
+        parts.push(new Blob([data as BlobPart]));
+      }
+      save(`${kb}.tar.zst`, new Blob(parts));
+    },
+  });
+  return (
+    <Paper p="md">
+      <Section
+        title="Export"
+        about="Downloads an archive of the documents and settings, for granary kb import."
+        actions={
+          <Button variant="default" loading={saving.isPending} onClick={() => saving.mutate()}>
+            Export
+          </Button>
+        }
+      >
+        <Problem error={saving.error} />
+      </Section>
+    </Paper>
+  );
+}

@@ -1,0 +1,179 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import {
+  Button,
+  Fieldset,
+  Group,
+  NativeSelect,
+  Paper,
+  SimpleGrid,
+  Stack,
+  Text,
+  Textarea,
+  TextInput,
+} from "@mantine/core";
+import { SearchMode } from "@v1/config_pb";
+import { type KnowledgeBase, type KnowledgeBaseSchema, KnowledgeBaseService } from "@v1/knowledge_base_pb";
+import { type FormEvent, type ReactNode, useState } from "react";
+import { useMay } from "../../api/caller";
+import { useChange } from "../../api/calls";
+import { typed } from "../../ui/asked";
+import { idOf } from "../../ui/format";
+import { Problem } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+
+const { getKnowledgeBase, listKnowledgeBases, updateKnowledgeBase } = KnowledgeBaseService.method;
+
+interface Props {
+  base: KnowledgeBase;
+  title: string;
+  about: string;
+  values(form: FormData): MessageInitShape<typeof KnowledgeBaseSchema>;
+  /** Each is named by its path in the update mask. */
+  children: ReactNode;
+}
+
+/** Saves only the fields that were edited, so that it undoes nobody else's change. */
+function SettingsForm({ base, title, about, values, children }: Props): ReactNode {
+  const change = useChange(updateKnowledgeBase, getKnowledgeBase, listKnowledgeBases);
+  const [paths, setPaths] = useState<string[]>([]);
+  const editor = useMay("editor", base);
+  function submit(event: FormEvent<HTMLFormElement>): void {
+    event.preventDefault();
+    const knowledgeBase = Object.assign(values(new FormData(event.currentTarget)), { name: base.name });
+    if (paths.length > 0) {
+      change.mutate({ knowledgeBase, updateMask: { paths } }, { onSuccess: () => setPaths([]) });
+    }
+  }
+  return (
+    <Paper p="md">
+      <Section title={title} about={about}>
+        <form onSubmit={submit} onChange={({ target }) => setPaths([...new Set([...paths, target.name])])}>
+          <Fieldset variant="unstyled" disabled={!editor}>
+            <Stack gap="sm">
+              {children}
+              <Problem error={change.error} />
+              {editor && (
+                <Group gap="sm">
+                  <Button type="submit" variant={paths.length > 0 ? "filled" : "default"} loading={change.isPending}>
+                    Save
+                  </Button>
+                  <Text size="sm" c="dimmed" role="status">
+                    {change.isSuccess && paths.length === 0 && "Saved"}
+                  </Text>
+                </Group>
+              )}
+            </Stack>
+          </Fieldset>
+        </form>
+      </Section>
+    </Paper>
+  );
+}
+
+export function Naming({ base }: { base: KnowledgeBase }): ReactNode {
+  return (
+    <SettingsForm
+      base={base}
+      title="General"
+      about={`The ID, ${idOf(base.name)}, cannot be changed.`}
+      values={(form) => ({ displayName: typed(form, "display_name"), description: typed(form, "description") })}
+    >
+      <TextInput name="display_name" label="Name" maxLength={200} defaultValue={base.displayName} />
+      <TextInput name="description" label="Description" maxLength={4000} defaultValue={base.description} />
+    </SettingsForm>
+  );
+}
+
+/** An empty field is unset, and inherits the default. */
+function numberIn(form: FormData, name: string): number | undefined {
+  return typed(form, name) ? Number(typed(form, name)) : undefined;
+}
+
+function numberField(name: string, own: number | undefined, effective: number | undefined, min: number, max: number) {
+  const placeholder = own === undefined && effective !== undefined ? `Default: ${effective}` : "Default";
+  return { name, type: "number", min, max, step: max === 1 ? "any" : 1, defaultValue: own, placeholder };
+}
+
+const unset = { value: "", label: "Default" };
+const modes = [
+  unset,
+  { value: String(SearchMode.HYBRID), label: "Hybrid" },
+  { value: String(SearchMode.VECTOR), label: "Semantic" },
+  { value: String(SearchMode.KEYWORD), label: "Keyword" },
+];
+const switches = [unset, { value: "true", label: "On" }, { value: "false", label: "Off" }];
+
+export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
+  const [own, effective] = [base.config?.retrieval, base.effectiveConfig?.config?.retrieval];
+  const path = (name: string): string => `config.retrieval.${name}`;
+  const retrievalIn = (form: FormData) => ({
+    mode: numberIn(form, path("mode")),
+    topN: numberIn(form, path("top_n")),
+    minScore: numberIn(form, path("min_score")),
+    typoTolerance: { true: true, false: false }[typed(form, path("typo_tolerance"))],
+    synonyms: typed(form, path("synonyms")) || undefined,
+  });
+  return (
+    <SettingsForm
+      base={base}
+      title="Search"
+      about="Defaults for search and chat. A request can override them."
+      values={(form) => ({ config: { retrieval: retrievalIn(form) } })}
+    >
+      <SimpleGrid cols={{ base: 2, sm: 4 }}>
+        <NativeSelect name={path("mode")} label="Mode" data={modes} defaultValue={own?.mode} />
+        <TextInput label="Max hits" {...numberField(path("top_n"), own?.topN, effective?.topN, 1, 100)} />
+        <TextInput
+          label="Minimum score"
+          {...numberField(path("min_score"), own?.minScore, effective?.minScore, 0, 1)}
+        />
+        <NativeSelect
+          name={path("typo_tolerance")}
+          label="Typo tolerance"
+          data={switches}
+          defaultValue={String(own?.typoTolerance ?? "")}
+        />
+      </SimpleGrid>
+      <Textarea
+        name={path("synonyms")}
+        label="Synonyms"
+        description="One rule per line, such as “pto, paid time off” or “k8s => kubernetes”"
+        rows={3}
+        defaultValue={own?.synonyms}
+      />
+    </SettingsForm>
+  );
+}
+
+export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
+  const [own, effective] = [base.config?.chunking, base.effectiveConfig?.config?.chunking];
+  const path = (name: string): string => `config.chunking.${name}`;
+  const chunkingIn = (form: FormData) => ({
+    targetWords: numberIn(form, path("target_words")),
+    maxWords: numberIn(form, path("max_words")),
+    overlapSentences: numberIn(form, path("overlap_sentences")),
+  });
+  return (
+    <SettingsForm
+      base={base}
+      title="Chunking"
+      about={`Applies to documents that are added or reprocessed later. The embedding model is ${base.generations[0]?.model}.`}
+      values={(form) => ({ config: { chunking: chunkingIn(form) } })}
+    >
+      <SimpleGrid cols={{ base: 2, sm: 4 }}>
+        <TextInput
+          label="Target words"
+          {...numberField(path("target_words"), own?.targetWords, effective?.targetWords, 20, 1000)}
+        />
+        <TextInput
+          label="Max words"
+          {...numberField(path("max_words"), own?.maxWords, effective?.maxWords, 20, 2000)}
+        />
+        <TextInput
+          label="Overlap in sentences"
+          {...numberField(path("overlap_sentences"), own?.overlapSentences, effective?.overlapSentences, 0, 5)}
+        />
+      </SimpleGrid>
+    </SettingsForm>
+  );
+}

@@ -1,0 +1,27 @@
+export type Child = Node | string | false | undefined;
+
+/** Creates an element. Strings become text nodes, so nothing that a user or a model wrote is parsed as HTML. */
+export function element<K extends keyof HTMLElementTagNameMap>(
+  tag: K,
+  properties: Partial<HTMLElementTagNameMap[K]> = {},
+  ...children: Child[]
+): HTMLElementTagNameMap[K] {
+  const node = Object.assign(document.createElement(tag), properties);
+  fill(node, ...children);
+  return node;
+}
+
+/** Replaces the children of a node. */
+export function fill(node: ParentNode, ...children: Child[]): void {
+  node.replaceChildren(...children.flatMap((child) => child || []));
+}
+
+/** Returns the address if it is a web page's. Others, such as javascript: and file:, must not become links. */
+export function webAddress(address = ""): string | undefined {
+  return /^https?:\/\/\S+$/i.test(address) ? address : undefined;
+}
+
+/** Creates a link that opens in a new tab and does not reveal the current page. */
+export function externalLink(href: string, ...children: Child[]): HTMLAnchorElement {
+  return element("a", { href, target: "_blank", rel: "noopener noreferrer" }, ...children);
+}

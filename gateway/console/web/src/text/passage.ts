@@ -1,0 +1,36 @@
+import { unmarked } from "./marks";
+
+/** The fields of a hit that say where it is from. */
+export interface Source {
+  document: string;
+  displayName?: string;
+  title?: string;
+  headings?: string[];
+}
+
+export function nameOf({ displayName, title, document }: Source): string {
+  return displayName || title || document.slice(document.lastIndexOf("/") + 1);
+}
+
+/** The headings above a passage, without those that repeat the name that is shown or each other. */
+export function trailOf({ headings = [] }: Source, name: string): string {
+  return headings.filter((heading, i) => heading !== (headings[i - 1] ?? name)).join(" › ");
+}
+
+/** Removes the heading lines that a passage starts with, since its trail shows them, and the # signs of later ones. */
+export function withoutHeadings(text: string, headings: string[] = []): string {
+  if (headings.length === 0) {
+    return text; // in plain text, # starts no heading
+  }
+  const lines = text.split("\n");
+  const bare = (line: string): string => line.replace(/^#{1,6} +/, "");
+  const first = lines.findIndex((line) => line.trim() && !headings.includes(unmarked(bare(line)).trim()));
+  let fenced = false;
+  return lines
+    .slice(Math.max(0, first))
+    .map((line) => {
+      fenced = fenced !== line.startsWith("```");
+      return fenced ? line : bare(line);
+    })
+    .join("\n");
+}

@@ -1,0 +1,35 @@
+import { element, fill } from "../text/dom";
+import { Api } from "./api";
+import { defaultLabels } from "./labels";
+import { Viewer } from "./viewer";
+import { attachStyledShadow, home, Widget } from "./widget";
+
+/** The page /viewer. The fragment has the citation and its token, so that neither reaches a server's log. */
+class ViewerPage extends HTMLElement {
+  private readonly shadow = attachStyledShadow(this);
+
+  connectedCallback(): void {
+    addEventListener("hashchange", () => this.render());
+    this.render();
+  }
+
+  private render(): void {
+    const {
+      token = "",
+      document = "",
+      version,
+      from,
+      to,
+      page,
+    } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+    const labels = { ...defaultLabels, signedOut: "This link has expired. Ask your question again to get a new one." };
+    const citation = { document, version, start: from, end: to, page: Number(page) };
+    const viewer = new Viewer(new Api(home, async () => token), labels, citation);
+    fill(this.shadow, element("div", { className: "root page" }, viewer.root));
+  }
+}
+
+if (!customElements.get("granary-widget")) {
+  customElements.define("granary-widget", Widget);
+  customElements.define("granary-viewer-page", ViewerPage);
+}
