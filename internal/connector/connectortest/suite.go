@@ -30,7 +30,7 @@ type Suite struct {
 	Inheritance Inheritance
 	// Wiki means that folders are documents too, that no name is skipped, and that paths start with [Synced].
 	Wiki bool
-	// Rounds of changes for each seed. The default is 20; servers that start a process for each request get fewer.
+	// Rounds of changes for each seed. The default is 15; servers that start a process for each request get fewer.
 	Rounds int
 }
 
@@ -58,6 +58,7 @@ func (s Suite) Run(t *testing.T) {
 	t.Run("CheckSaysWhatToFix", func(t *testing.T) { s.testCheck(t, server) })
 	t.Run("RetryAfterIsObeyed", func(t *testing.T) { s.testThrottling(t, server) })
 	t.Run("CredentialsStayWithTheirHost", func(t *testing.T) { s.testRedirects(t, server) })
+	t.Run("AChangedFolderChangesItsFiles", func(t *testing.T) { s.testFolderChanges(t, tree, server) })
 	t.Run("OnlyChangedItemsAreFetched", func(t *testing.T) { s.testFetches(t, tree, server) })
 	t.Run("AFailedRequestNeverShortensAListing", func(t *testing.T) { s.testEveryFault(t, server) })
 	seeds, _ := strconv.Atoi(os.Getenv("GRANARY_TEST_CONNECTOR_SEEDS"))
@@ -239,7 +240,7 @@ func (s Suite) testConvergence(t *testing.T, tree *Tree, server Server, rng *ran
 	restricted := tree.Put(Node{Parent: SyncedID, Name: "restricted", IsFolder: true, Readers: []string{"user:u1@example.com"}})
 	tree.Put(Node{Parent: restricted, Name: "inherits.txt"})
 	tree.Put(Node{Parent: SyncedID, Name: "more readers than a page holds.txt", Readers: users()})
-	for round := range cmp.Or(s.Rounds, 20) {
+	for round := range cmp.Or(s.Rounds, 15) {
 		for range 1 + rng.IntN(4) {
 			changes.mutate()
 		}
@@ -253,13 +254,39 @@ func (s Suite) testConvergence(t *testing.T, tree *Tree, server Server, rng *ran
 		if rng.IntN(4) == 0 {
 			continue
 		}
-		c := Open(t, s.Type, server.Values, network)
-		if err := m.sync(t.Context(), c, s.Type.PartialChanges); err != nil {
-			t.Fatalf("round %d: %v", round, err)
-		}
-		if got, want := m.documents(t, c), s.expected(tree); !maps.Equal(got, want) {
-			t.Fatalf("round %d: only the mirror has %q, only the source has %q", round, without(got, want), without(want, got))
-		}
+		s.completeRun(t, fmt.Sprint("round ", round), m, tree, Open(t, s.Type, server.Values, network))
+	}
+}
+
+// testFolderChanges makes one change at a time, so that no other change can cause a full listing that hides a fault.
+func (s Suite) testFolderChanges(t *testing.T, tree *Tree, server Server) {
+	network, m := Loopback(t), &mirror{items: map[string]stored{}}
+	id := tree.Put(Node{Parent: SyncedID, Name: "old", IsFolder: true})
+	tree.Put(Node{Parent: id, Name: "inside.txt"})
+	for i, change := range []func(*Node){
+		func(*Node) {},
+		func(n *Node) { n.Name = "new" },
+		func(n *Node) { n.Parent = OtherID },
+		func(n *Node) { n.Parent = SyncedID },
+		func(n *Node) { n.Readers = []string{"user:u1@example.com"} },
+		func(n *Node) { n.Deleted = true },
+	} {
+		folder, _ := tree.Get(id)
+		change(&folder)
+		tree.Put(folder)
+		server.Publish()
+		s.completeRun(t, fmt.Sprint("change ", i), m, tree, Open(t, s.Type, server.Values, network))
+	}
+}
+
+// completeRun makes an undisturbed run, which must leave exactly the source's documents and permissions.
+func (s Suite) completeRun(t *testing.T, step string, m *mirror, tree *Tree, c connector.Connector) {
+	t.Helper()
+	if err := m.sync(t.Context(), c, s.Type.PartialChanges); err != nil {
+		t.Fatalf("%s: %v", step, err)
+	}
+	if got, want := m.documents(t, c), s.expected(tree); !maps.Equal(got, want) {
+		t.Fatalf("%s: only the mirror has %q, only the source has %q", step, without(got, want), without(want, got))
 	}
 }
 

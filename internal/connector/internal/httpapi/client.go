@@ -68,7 +68,7 @@ func (c *Client) Do(ctx context.Context, r Request) (resp *http.Response, err er
 
 // Open returns the body of a response.
 func (c *Client) Open(ctx context.Context, r Request) (io.ReadCloser, error) {
-	resp, err := c.Do(ctx, r)
+	resp, err := c.Do(ctx, r) //nolint:bodyclose // the caller closes it
 	if err != nil {
 		return nil, err
 	}
