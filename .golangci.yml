@@ -108,6 +108,11 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/models, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-multisearch:
+          files: ["**/actors/multisearch/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/retrieval]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-webhook:
           files: ["**/actors/webhook/*.go", "!$test"]
           list-mode: lax

@@ -11,12 +11,14 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/kbgrain"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sitesync"
 	"granary.dev/granary/actors/tenantgrain"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -94,6 +96,11 @@ func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
 // EmbeddingQueries wraps the asker of a cluster's gateway, so that queries are embedded on this node and
 // not on the owner of the knowledge base.
 func (g *Grains) EmbeddingQueries(next grain.Asker) grain.Asker { return g.searcher.Forwarder(next) }
+
+// MultiSearcher returns the coordinator of paged searches and those in several knowledge bases.
+func (g *Grains) MultiSearcher() *multisearch.Coordinator {
+	return &multisearch.Coordinator{Reranker: g.cfg.Reranker, Upgraded: func() bool { return g.cfg.Format() >= kb.FormatThird }}
+}
 
 // MissingModels returns the local models that a knowledge base has needed on this node, and that it lacks.
 func (g *Grains) MissingModels() []string { return g.searcher.Models.Local.Missing() }

@@ -28,6 +28,9 @@ func archived(d *nodev1.ExportDocument) (archive.Document, error) {
 	if doc.GetExpireTime() != nil {
 		out.ExpireTime = doc.GetExpireTime().AsTime()
 	}
+	if spec.GetDocumentTime() != nil {
+		out.DocumentTime = spec.GetDocumentTime().AsTime()
+	}
 	if len(spec.GetTypedMetadata()) > 0 {
 		out.TypedMetadata = make(map[string]json.RawMessage, len(spec.GetTypedMetadata()))
 	}
@@ -50,6 +53,9 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 		Metadata: d.Metadata, OnDuplicate: v1.OnDuplicate(v1.OnDuplicate_value[d.OnDuplicate])}
 	if !d.ExpireTime.IsZero() {
 		spec.Expiration = &v1.DocumentSpec_ExpireTime{ExpireTime: timestamppb.New(d.ExpireTime)}
+	}
+	if !d.DocumentTime.IsZero() {
+		spec.DocumentTime = timestamppb.New(d.DocumentTime)
 	}
 	if d.Chunking != nil {
 		spec.Chunking = &v1.ChunkingConfig{}

@@ -65,8 +65,9 @@ type auditedStream struct {
 	received bool
 	tenant   string // whose part of the audit an operator's request is about
 	resource string
-	recorded bool // the end of the call is
-	refused  bool // because it could not be recorded
+	targets  []string // of a search in several knowledge bases; each gets a record
+	recorded bool     // the end of the call is
+	refused  bool     // because it could not be recorded
 }
 
 // Receive implements connect.ServerStream.
@@ -76,6 +77,7 @@ func (s *auditedStream) Receive(msg any) error {
 	}
 	s.received = true
 	s.tenant, s.resource = s.g.subjects[s.spec.Procedure].of(msg)
+	s.targets = targetsOf(msg)
 	if callOf(s.ctx).operator.Subject != "" { // before the call, which may end the tenant
 		s.tenant = s.g.scopeNow(s.ctx, s.tenant)
 	}
@@ -152,7 +154,10 @@ func (s *auditedStream) record(phase string, err error) error {
 			a.Resource = "" // what is not valid may be anything
 		}
 	}
-	return s.g.cfg.Audit.Record(a)
+	if len(s.targets) == 0 || connect.CodeOf(err) == connect.CodeInvalidArgument {
+		return s.g.cfg.Audit.Record(a)
+	}
+	return s.g.recordEach(a, s.targets)
 }
 
 // scopeNow is the part of the audit of who has a tenant's name now: what operators do to

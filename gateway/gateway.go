@@ -62,6 +62,9 @@ type Config struct {
 	// Backups backs up and restores the store; nil: its service answers UNIMPLEMENTED.
 	Backups Backups
 
+	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
+	MultiSearcher MultiSearcher
+
 	// Answers writes answers from what searches find; nil: this server has no model for it.
 	// One tenant has at most AnswersAtOnce written at a time; 0: any number.
 	Answers       Answerer

@@ -14,13 +14,16 @@ type searches struct{ *Gateway }
 
 // Search implements the service.
 func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
-	id, full, err := parseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
-	if err != nil {
+	id, err := normalizeTargets(req)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	req.KnowledgeBase = full
-	if callOf(ctx).principal.unproven && !req.GetAllowStale() {
+	case callOf(ctx).principal.unproven && !req.GetAllowStale():
 		return nil, unreachable()
+	case usesNewRanking(req) && !s.cfg.Upgraded():
+		return nil, kb.UpgradeUnfinished()
+	case len(req.GetKnowledgeBases()) > 0 || req.GetPageSize() > 0 || req.GetPageToken() != "":
+		return s.searchMany(ctx, req)
 	}
 	reply, err := s.askKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}}, "")
 	if err != nil {

@@ -138,7 +138,8 @@ func (j *Job) parseAndChunk(ctx context.Context, source kb.Source) (*pipeline.Pa
 
 // ContentOf returns the metadata that is stored about a parsed source.
 func ContentOf(p *pipeline.Parsed) kb.Content {
-	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: wire.Truncate(p.Title, 500), Pages: p.Pages, Warnings: wire.TruncateAll(p.Warnings)}
+	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: wire.Truncate(p.Title, 500), Pages: p.Pages, Warnings: wire.TruncateAll(p.Warnings),
+		Date: dateOf(p.Metadata)}
 }
 
 // ChunkOptions converts an effective configuration into options for the chunker.

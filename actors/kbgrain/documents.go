@@ -130,6 +130,7 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 	return g.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
 		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: onDuplicate(spec.GetOnDuplicate()),
 		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(), Access: access,
+		Date: wire.TimeOf(spec.GetDocumentTime()),
 		Source: kb.Source{Blob: src.GetBlob(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), URL: src.GetUrl(),
 			MediaType: src.GetMediaType(), ETag: src.GetEtag(), LastModified: src.GetLastModified(), File: src.GetFile()}}), nil
 }
@@ -157,7 +158,7 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 		return decision{}, err
 	}
 	q := kb.UpdateRequest{ID: id, Revision: r.GetRevision(), Paths: paths, Now: g.cfg.Now(), Description: kb.Description{
-		Name: d.GetDisplayName(), Origin: d.GetOrigin(), ExpireAt: wire.TimeOf(d.GetExpireTime())}}
+		Name: d.GetDisplayName(), Origin: d.GetOrigin(), ExpireAt: wire.TimeOf(d.GetExpireTime()), Date: wire.TimeOf(d.GetDocumentTime())}}
 	var untyped map[string]string
 	if slices.Contains(paths, "metadata") {
 		untyped = d.GetMetadata()

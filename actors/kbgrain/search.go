@@ -186,7 +186,7 @@ func (s *searchCall) parse() bool {
 	if err != nil {
 		s.call.Reply(wire.ErrorReply(err), nil)
 	}
-	s.request.Embeddings = s.msg.GetQueryEmbeddings()
+	s.request.Embeddings, s.request.Part = s.msg.GetQueryEmbeddings(), s.msg.GetSearchPart()
 	return err == nil
 }
 
@@ -205,7 +205,7 @@ func (s *searchCall) resolveConfig() bool {
 	g, w, r := s.g, s.g.work, s.msg.GetSearch()
 	s.target = retrieval.Target{KB: g.ID().ID, Scope: g.scope(), Stale: s.stale, Retention: g.kb.Retention(), Config: w.settings.effective(s.request.Override),
 		ConfigVersion: g.kb.ConfigVersion(), TenantVersion: w.settings.version(), Began: time.Now()}
-	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) { // analytics count real searches of the present only
+	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) && len(s.msg.GetSearchPart().GetSeen()) == 0 { // analytics count first pages of real searches of the present
 		s.target.Log = w.searchLog.recorder()
 	}
 	return true
@@ -221,7 +221,7 @@ func (s *searchCall) selectIndex() bool {
 	g, t := s.g, &s.target
 	g.work.index.Select(t)
 	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
-	t.Pending, t.StateHash, t.Revision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed()
+	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed(), g.kb.OldestRevision()
 	if t.Config.Mode != kb.ModeKeyword {
 		t.Notice = g.work.rebuilder.searchNotice(&t.Access)
 	}
@@ -247,15 +247,24 @@ func (s *searchCall) selectOverlay() bool {
 // run hands the search to package retrieval, on a goroutine of its own.
 func (s *searchCall) run() bool {
 	c, q, pin := s.call, s.g.cfg.Searcher.NewQuery(s.request, s.target), s.g.work.index.Pin()
+	surveys := s.request.Part.GetStage() != nodev1.SearchStage_SEARCH_STAGE_UNSPECIFIED
 	go func() {
 		defer pin.Release()
 		grain.GrowStack(0)
-		reply, err := q.Run(c.Context())
+		var reply *granaryv1.SearchResponse
+		var survey *nodev1.SearchSurvey
+		var err error
+		if surveys {
+			reply, survey, err = q.Survey(c.Context())
+		} else {
+			reply, err = q.Run(c.Context())
+		}
 		if err != nil {
 			c.Reply(nil, err)
 			return
 		}
-		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), QueryModels: q.Models(), Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
+		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), QueryModels: q.Models(), SearchSurvey: survey,
+			Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
 	}()
 	return false
 }

@@ -55,6 +55,9 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: part.name, Took: durationpb.New(part.took), Detail: part.detail})
 		}
 	}
+	if text := q.recencyText(); text != "" {
+		out.Plan += ", " + text
+	}
 	for _, t := range p.Terms {
 		out.Terms = append(out.Terms, t.Word)
 	}

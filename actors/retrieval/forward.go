@@ -43,7 +43,8 @@ func (f *forwarder) Ask(ctx context.Context, kind, tenant, id string, m proto.Me
 	call, _ := m.(*nodev1.KnowledgeBaseCall)
 	r := call.GetSearch()
 	// Explain reports the time of each step, which only the owner measures.
-	if r == nil || r.GetExplain() || r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
+	// A search in several knowledge bases has one of them embed the query.
+	if r == nil || call.GetSearchPart().GetStage() != 0 || call.GetSearchPart().GetCorpus() != nil || r.GetExplain() || r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
 		return f.next.Ask(ctx, kind, tenant, id, m)
 	}
 	key := kbKey{tenant, id}

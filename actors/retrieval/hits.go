@@ -92,6 +92,9 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 		MediaType: d.Live.MediaType, Metadata: d.Metadata, SourceUrl: d.Source.URL, Origin: d.Origin, TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types),
 		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector},
 	}
+	if out.DocumentTime = wire.Timestamp(q.dateOf(d)); h.Parts.Boost > 0 {
+		out.Parts.Recency = new(h.Parts.Boost)
+	}
 	marks, part := row.highlight(q.highlighter)
 	ranges := make([]granaryv1.Range, len(marks))
 	out.Highlights = make([]*granaryv1.Range, len(marks))

@@ -25,6 +25,7 @@ type Query struct {
 	request    *granaryv1.SearchRequest
 	filter     *search.Filter
 	embeddings []*nodev1.QueryEmbedding // that came with the request
+	part       *nodev1.SearchPart       // nil: the search stands alone
 
 	scopeFilter string // see [Request.Restrict]
 	endUser     bool
@@ -39,6 +40,7 @@ type Query struct {
 	configVersion, tenantVersion int64
 	retention                    kb.Retention
 	revision                     int64
+	oldestRevision               int64
 	currentRevision              int64 // set only if the request names a revision or a generation
 	stateHash                    string
 	stale                        bool
@@ -142,27 +144,31 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 
 // indexQuery returns the query for the index. Typo correction uses it too, and so sees the same documents.
 func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) search.Query {
-	return search.Query{
+	sq := search.Query{
 		Text: q.text(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
 		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.isCalibrated(), Local: q.local,
 		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
 		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
 		Texts: q.loadPassages, External: q.withPreviousVersions(q.externalVectorSearch()),
-		Synonyms: q.synonyms(), IsCommonWord: q.searcher.isCommonWord, Selection: q.corrected.Selection,
+		Synonyms: q.synonyms(), IsCommonWord: q.searcher.isCommonWord, Selection: q.corrected.Selection, MaxPerDocument: q.config.MaxPerDocument,
 	}
+	q.addPart(&sq)
+	return sq
 }
 
 // retrieve searches the index, reranks the hits and loads their texts. It starts over on a newer view
 // if a hit was replaced meanwhile.
 func (q *Query) retrieve(ctx context.Context, vectors []pipeline.QueryVector, rescoring []float32) (res search.Result, hits []*granaryv1.Hit, err error) {
 	sq := q.indexQuery(vectors, rescoring)
+	q.addBooster(&sq)
 	start := time.Now()
 	for attempt, replaced := 1, true; replaced && attempt <= maxAttempts; attempt++ {
 		if res, err = q.searchIndex(ctx, &sq); err != nil {
 			return res, nil, searchError(err)
 		}
 		q.stats.addScan(res.Plan)
-		if res.Hits, err = q.rerank(ctx, res); err != nil {
+		res.Hits = q.dropSeen(res.Hits)
+		if res.Hits, err = q.rerank(ctx, res, sq.Boost); err != nil {
 			return res, nil, err
 		}
 		if hits, replaced, err = q.highlightHits(ctx, res); err != nil {

@@ -30,6 +30,7 @@ func filterError(err error) error {
 type Request struct {
 	Override   kb.Config                // settings of this call, which override those of the knowledge base
 	Embeddings []*nodev1.QueryEmbedding // computed by the node that received the request; may be empty
+	Part       *nodev1.SearchPart       // nil: the search stands alone
 	request    *granaryv1.SearchRequest
 	filter     *search.Filter
 
@@ -67,9 +68,10 @@ type Target struct {
 	Engine  *search.Index // the segments of Index
 	Overlay *Overlay      // of the requested revision or generation; nil: the present is searched
 
-	Revision  int64
-	StateHash string // identifies the state across nodes; empty while commits are pending
-	Stale     bool   // ownership could not be verified, and the request allows that
+	Revision       int64
+	OldestRevision int64  // see [kb.KB.OldestRevision]
+	StateHash      string // identifies the state across nodes; empty while commits are pending
+	Stale          bool   // ownership could not be verified, and the request allows that
 
 	Pending *granaryv1.DocumentsOnTheWay // documents that are not fully indexed yet
 	Notice  string                       // shown unless the search is by keywords only
@@ -80,12 +82,15 @@ type Target struct {
 }
 
 // NewQuery binds a request to a target. Call it on the knowledge base's mailbox, and then call
-// [Query.Run] exactly once, on any goroutine.
+// [Query.Run] or [Query.Survey] exactly once, on any goroutine.
 func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, embeddings: r.Embeddings, stale: t.Stale, retention: t.Retention,
 		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
 		pending: t.Pending, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
-	q.access = t.Access
+	q.access, q.oldestRevision = t.Access, t.OldestRevision
+	if q.part = r.Part; q.part != nil { // the cache key does not cover it, and the coordinator modifies the response
+		q.results, q.counted = nil, q.part.GetCharged()
+	}
 	q.useIndex(t.Index, t.Engine)
 	if q.scopeFilter, q.endUser = r.scopeFilter, r.endUser; q.scopeFilter != "" {
 		q.pending = nil // it counts documents that the filter hides

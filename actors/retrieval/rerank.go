@@ -35,28 +35,28 @@ func (q *Query) searchDepth() int {
 	if !q.usesReranker() {
 		return q.config.TopN
 	}
-	depth, _ := q.rerankBlend()
+	depth, _ := RerankBlend(q.searcher.Reranker, q.config.TopN)
 	return max(q.config.TopN, depth)
 }
 
-// rerankBlend returns how many hits are reranked, and the reranker's share of their scores.
-func (q *Query) rerankBlend() (depth int, weight float64) {
-	if r, ok := q.searcher.Reranker.(BlendingReranker); ok {
+// RerankBlend returns how many hits are reranked to find the top N, and the reranker's share of their scores.
+func RerankBlend(reranker Reranker, topN int) (depth int, weight float64) {
+	if r, ok := reranker.(BlendingReranker); ok {
 		return r.Blend()
 	}
-	return max(q.config.TopN, rerankDepth), 1
+	return max(topN, rerankDepth), 1
 }
 
 // rerank orders the hits by the reranker's scores and returns the top N. If the reranker fails, the hits
 // keep their order and the response says so.
-func (q *Query) rerank(ctx context.Context, res search.Result) ([]search.Hit, error) {
+func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Booster) ([]search.Hit, error) {
 	found := res.Hits
 	best := min(q.config.TopN, len(found))
 	if !q.usesReranker() || len(found) < 2 || q.rerankFailed {
 		return found[:best], nil
 	}
 	start := time.Now()
-	depth, weight := q.rerankBlend()
+	depth, weight := RerankBlend(q.searcher.Reranker, q.config.TopN)
 	texts, err := q.loadPassages(ctx, found[:min(depth, len(found))])
 	if err != nil || len(texts) == 0 {
 		return found[:best], err
@@ -76,11 +76,12 @@ func (q *Query) rerank(ctx context.Context, res search.Result) ([]search.Hit, er
 		return found[:best], nil
 	}
 	for i := range found {
-		found[i].Score *= 1 - weight
+		found[i].Score *= (1 - weight) / cmp.Or(found[i].Parts.Boost, 1)
 		if i < len(scores) {
 			found[i].Score += weight * scores[i]
 		}
 	}
+	reboost(found, boost)
 	first := found[0]
 	slices.SortStableFunc(found, func(a, b search.Hit) int { return cmp.Compare(b.Score, a.Score) })
 	changed := found[0].DocumentID != first.DocumentID || found[0].Ordinal != first.Ordinal

@@ -2,12 +2,14 @@ package retrieval
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/recency"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -42,6 +44,9 @@ func (q *Query) cacheKey() []string {
 	}
 	if q.scopeFilter != "" { // a quote cannot start an encoded request
 		request = append(strconv.AppendQuote(nil, q.scopeFilter), request...)
+	}
+	if q.config.RecencyWeight > 0 {
+		request = append(fmt.Appendf(nil, "day %d ", recency.Day(q.searcher.Now())), request...)
 	}
 	pending, err := deterministic.Marshal(q.pending)
 	if err != nil {

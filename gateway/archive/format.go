@@ -84,9 +84,10 @@ type Document struct {
 	SHA256        string                     `json:"sha256,omitempty"`   // of sources/{sha256}; "" for a URL not fetched yet
 	Size          int64                      `json:"size,omitempty"`
 	URL           string                     `json:"url,omitempty"`
-	ExpireTime    time.Time                  `json:"expire_time,omitzero"` // end in force when it was exported
-	File          string                     `json:"file,omitempty"`       // id of the tenant's file that it is made of
-	Access        json.RawMessage            `json:"access,omitempty"`     // its access rule with id and lists, in protobuf JSON
+	ExpireTime    time.Time                  `json:"expire_time,omitzero"`   // end in force when it was exported
+	DocumentTime  time.Time                  `json:"document_time,omitzero"` // the date that was set
+	File          string                     `json:"file,omitempty"`         // id of the tenant's file that it is made of
+	Access        json.RawMessage            `json:"access,omitempty"`       // its access rule with id and lists, in protobuf JSON
 
 	// For people: not read back.
 	Version    int64     `json:"version,omitempty"`

@@ -103,6 +103,11 @@ func (r *searchRun) addOtherDocuments(ctx context.Context, words []scoredChunk, 
 	if !ok {
 		return words, near, nil
 	}
+	return r.addCandidates(ctx, left, limit, words, near)
+}
+
+// addCandidates adds up to limit of the chunks in left to each candidate list.
+func (r *searchRun) addCandidates(ctx context.Context, left []bitmap, limit int, words []scoredChunk, near []neighbor) ([]scoredChunk, []neighbor, error) {
 	further, err := r.words.best(ctx, left, limit)
 	if err != nil {
 		return nil, nil, err
@@ -142,17 +147,13 @@ func (r *searchRun) excludeFoundDocuments(words []scoredChunk, near []neighbor) 
 		}
 	}
 	left := make([]bitmap, len(r.view.segs))
-	for i, allowed := range r.allowed {
-		if left[i] = slices.Clone(allowed); allowed == nil {
-			left[i] = bitmap(nil).without(r.view.segs[i].seg.Chunks())
-		}
+	for i := range left {
+		left[i] = r.copyOfAllowed(i)
 	}
 	for _, d := range taken {
 		at := r.view.segmentAt(d.from)
 		base := r.view.segs[at].base
-		for c := d.from - base; c < d.to-base; c++ {
-			left[at][c>>6] &^= 1 << (c & 63)
-		}
+		clearChunks(left[at], d.from-base, d.to-base)
 	}
 	return left, true
 }

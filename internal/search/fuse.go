@@ -68,6 +68,9 @@ func (r *searchRun) keywordWeight() float64 {
 // name counts as much as one in its text: a user who names a file wants that file, whatever it
 // contains.
 func (r *searchRun) bestKeywordScore() float64 {
+	if shared, ok := r.sharedBestScores(); ok {
+		return shared[0]
+	}
 	names := r.nameScores()
 	best := 0.0
 	for i := range r.found {

@@ -197,7 +197,7 @@ func (r *searchRun) prepareTerms() {
 	if r.query.Mode == ModeVector {
 		return
 	}
-	r.terms, r.bound = weighTerms(r.expand(r.analyze()))
+	r.terms, r.bound = weighTerms(r.useCorpus(r.expand(r.analyze())))
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {
 		r.result.Weights[r.terms[i].word] = r.terms[i].idf

@@ -99,6 +99,9 @@ func (r *searchRun) localKeywordWeight() (weight, share float64) {
 // bestDocuments returns the BM25 scores of the five best documents among the candidates, highest
 // first. Names count as in [searchRun.bestKeywordScore].
 func (r *searchRun) bestDocuments() (best [5]float64) {
+	if shared, ok := r.sharedBestScores(); ok {
+		return shared
+	}
 	names, byDocument := r.nameScores(), make(map[uint32]float64)
 	for i := range r.found {
 		if c := &r.found[i]; c.bm25 > 0 {

@@ -42,7 +42,7 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 		for range 5 {
 			text += fmt.Sprintf("%03d ", r.IntN(words))
 		}
-		w := v.scoreWords(v.lookUp(analyzeQuery(text, nil)), v.shared.accumulator(v.chunks))
+		w := v.scoreWords(v.lookUp(analyzeQuery(text, nil)), v.shared.accumulator(v.chunks), (&searchRun{view: v}).averageLength())
 		defer v.shared.release(w.sums)
 		if !skipping {
 			w.read(b.Context(), len(w.unread))

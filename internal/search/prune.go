@@ -33,11 +33,7 @@ type unreadWord struct {
 	maxRemaining float32 // upper bound of what this word and the later ones add to a score
 }
 
-func (v *View) scoreWords(terms []wordTerm, sums *accumulator) *wordScores {
-	average := 1.0
-	if v.total > 0 {
-		average = float64(v.total) / float64(v.population())
-	}
+func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average float64) *wordScores {
 	w := &wordScores{view: v, sums: sums, unread: make([]unreadWord, len(terms)),
 		fixed: bm25K1 * (1 - bm25B), perTerm: float32(bm25K1 * bm25B / average)}
 	for i := range terms {

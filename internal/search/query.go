@@ -66,6 +66,11 @@ type Query struct {
 	Synonyms        *Synonyms            // nil: none
 	IsCommonWord    func(string) bool    // reports whether a lower-case word is spelled correctly; may be nil
 	Selection       *Selection           // from [View.Correct] with the same filter, which is then not evaluated again; may be nil
+
+	MaxPerDocument int                  // hits from one document; 0: any number
+	Boost          Booster              // scales fused scores; may be nil
+	Exclude        func(id string) bool // names further documents to leave out; may be nil
+	Corpus         *Corpus              // statistics shared with other indexes; nil: those of the view
 }
 
 // complete checks q and fills the defaults; errors wrap [ErrInvalidQuery].
@@ -151,6 +156,7 @@ type Parts struct {
 	HasVector bool           // the chunk has a vector in a space of the query
 	Space     pipeline.Space // space of the best window
 	Window    int            // index of the best window in the chunk
+	Boost     float64        `json:",omitempty"` // factor from [Query.Boost]; 0: none
 }
 
 // The reasons why a search could not use the requested mode.

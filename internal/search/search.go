@@ -43,6 +43,10 @@ type searchRun struct {
 	cachedStemmers []stemmer
 	rows           rowMatcher
 	sole           soleMatch
+
+	boosts  map[string]float64 // from [Query.Boost]
+	probing bool               // see [View.BestScores]
+	best    []float64          // the result of probing
 }
 
 // candidate is a chunk with both its exact scores.
@@ -85,7 +89,7 @@ func (r *searchRun) execute(ctx context.Context) error {
 	step(&plan.FilterTime)
 	r.prepareTerms()
 	step(&plan.AnalyzeTime)
-	r.words = v.scoreWords(r.terms, sums)
+	r.words = v.scoreWords(r.terms, sums, r.averageLength())
 	words, err := r.searchKeywords(ctx)
 	if err != nil {
 		return err
@@ -98,6 +102,9 @@ func (r *searchRun) execute(ctx context.Context) error {
 	step(&plan.VectorTime)
 	found, near, err := r.addOtherDocuments(ctx, words, near)
 	if err == nil {
+		found, near, err = r.refillCandidates(ctx, found, near)
+	}
+	if err == nil {
 		near, err = r.addInterimNeighbors(ctx, near)
 	}
 	if err != nil {
@@ -105,14 +112,25 @@ func (r *searchRun) execute(ctx context.Context) error {
 	}
 	r.resolveMode()
 	r.mergeCandidates(found, near)
+	r.rank()
+	step(&plan.FuseTime)
+	r.explain()
+	return nil
+}
+
+// rank scores the candidates and picks the hits.
+func (r *searchRun) rank() {
+	if r.probing {
+		best := r.bestDocuments()
+		r.best = best[:]
+		return
+	}
 	r.result.LowConfidence = r.isLowConfidence()
 	r.applyRescoringModel()
 	r.fuse()
 	r.promoteExactMatches()
+	r.boost()
 	r.buildHits()
-	step(&plan.FuseTime)
-	r.explain()
-	return nil
 }
 
 // searchKeywords returns the keyword candidates.
@@ -134,6 +152,9 @@ func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
 // of TopN documents, so a few candidates are usually enough.
 func (r *searchRun) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := &r.query
+	if q.Boost != nil || q.MaxPerDocument > 0 {
+		return r.words.best(ctx, r.allowed, q.Candidates)
+	}
 	if q.Mode == ModeKeyword && q.Diversity == 0 {
 		return r.words.best(ctx, r.allowed, q.TopN)
 	}
@@ -200,6 +221,7 @@ func (r *searchRun) applyFilter(ctx context.Context) error {
 			plan.Allowed += n
 		}
 	}
+	r.excludeDocuments()
 	return nil
 }
 
@@ -352,7 +374,7 @@ func (r *searchRun) topCandidates() []*candidate {
 
 // buildHits turns the best candidates into hits.
 func (r *searchRun) buildHits() {
-	order := r.topCandidates()
+	order := r.limitPerDocument(r.topCandidates())
 	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
 		order = order[:low]
 	}
@@ -368,7 +390,7 @@ func (r *searchRun) buildHits() {
 			chunk: c.chunk, Ordinal: c.ordinal, Page: c.page, Score: c.score,
 			Parts: Parts{
 				BM25: c.bm25, Keyword: r.keywordScore(c), Cosine: float64(c.near.cosine),
-				HasVector: c.embedded, Space: c.near.space, Window: c.near.window,
+				HasVector: c.embedded, Space: c.near.space, Window: c.near.window, Boost: r.boosts[c.doc.id],
 			},
 		})
 	}

@@ -53,7 +53,8 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 	for i := range 150 {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
 		terms := v.lookUp(analyzeQuery(question, nil))
-		all, some := v.scoreWords(terms, v.shared.accumulator(v.chunks)), v.scoreWords(terms, v.shared.accumulator(v.chunks))
+		average := (&searchRun{view: v}).averageLength()
+		all, some := v.scoreWords(terms, v.shared.accumulator(v.chunks), average), v.scoreWords(terms, v.shared.accumulator(v.chunks), average)
 		if err := all.read(t.Context(), len(terms)); err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,8 @@ type Corrected struct {
 	Text        string // the corrected query; empty if there are no corrections
 	Corrections []Correction
 	Selection   *Selection `json:"-"` // for [Query.Selection]; may be nil
+	// Unknown maps the words that no document matches to their corrections, or to "".
+	Unknown map[string]string `json:"-"`
 }
 
 const (
@@ -43,11 +45,20 @@ func (v *View) Correct(ctx context.Context, q Query) (out Corrected, err error) 
 	if err := r.selectChunks(ctx); err != nil {
 		return out, err
 	}
-	out.Selection = &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}
-	replacements := r.findReplacements(text, suspects)
+	unknown := r.findReplacements(text, suspects)
+	out = Replace(q.Text, unknown)
+	out.Unknown, out.Selection = unknown, &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}
+	return out, nil
+}
+
+// Replace applies corrections, such as [Corrected.Unknown], to a query.
+func Replace(query string, replacements map[string]string) (out Corrected) {
+	if len(replacements) == 0 {
+		return out
+	}
 	var corrected strings.Builder
-	done := 0
-	for _, w := range suspects {
+	text, done := cutText(query, MaxQueryBytes), 0
+	for _, w := range plainWords(text) {
 		c := Correction{Original: text[w.Start:w.End], Corrected: replacements[text[w.Start:w.End]]}
 		if c.Corrected == "" {
 			continue
@@ -58,9 +69,9 @@ func (v *View) Correct(ctx context.Context, q Query) (out Corrected, err error) 
 		}
 	}
 	if len(out.Corrections) > 0 {
-		out.Text = corrected.String() + q.Text[done:]
+		out.Text = corrected.String() + query[done:]
 	}
-	return out, nil
+	return out
 }
 
 // Selection is the evaluated filter of a query in one view.
@@ -84,16 +95,16 @@ func (q *Query) isCommonWord(word string) bool {
 	return isStopWord(word) || isQuestionWord(word) || q.IsCommonWord != nil && q.IsCommonWord(word)
 }
 
-// findReplacements maps the suspects to their corrections, or to "" if they have none.
+// findReplacements maps the suspects that no document matches to their corrections, or to "" if they have none.
 func (r *searchRun) findReplacements(text string, suspects []Range) map[string]string {
-	replacements, unknown := make(map[string]string), 0
+	replacements, seen := make(map[string]string), make(map[string]bool)
 	var synonyms map[string][]alternative
 	for _, w := range suspects {
 		typed := text[w.Start:w.End]
-		if _, seen := replacements[typed]; seen || unknown == maxUnknownWords {
+		if seen[typed] || len(replacements) == maxUnknownWords {
 			continue
 		}
-		replacements[typed] = ""
+		seen[typed] = true
 		word := string(normalize(nil, typed))
 		if r.hasSpelling(string(markSpelling) + word) {
 			continue
@@ -107,7 +118,6 @@ func (r *searchRun) findReplacements(text string, suspects []Range) map[string]s
 		}
 		if r.addAlternatives(t, r.alternativesOf(t, nil)); !r.isKnown(t) {
 			replacements[typed] = withCaseOf(typed, r.closestWord(t))
-			unknown++
 		}
 	}
 	return replacements

@@ -70,7 +70,9 @@ func RetrievalOf(r *granaryv1.RetrievalConfig) kb.RetrievalConfig {
 	}
 	return kb.RetrievalConfig{Mode: enum[granaryv1.SearchMode, kb.SearchMode](r.Mode), TopN: ConvertInt[int32, int](r.TopN),
 		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, kb.Fusion](r.Fusion), MinScore: r.MinScore,
-		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity, TypoTolerance: r.TypoTolerance, Synonyms: r.Synonyms}
+		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity, TypoTolerance: r.TypoTolerance, Synonyms: r.Synonyms,
+		MaxPerDocument: ConvertInt[int32, int](r.MaxPerDocument), RecencyWeight: r.RecencyWeight, RecencyHalfLifeDays: ConvertInt[int32, int](r.RecencyHalfLifeDays),
+		DateKey: r.DateKey, PreferLatest: r.PreferLatest}
 }
 
 // ConfigOf converts a configuration from its API form.
@@ -96,7 +98,9 @@ func ConfigProto(c kb.Config) *granaryv1.Config {
 			TopN: ConvertInt[int, int32](c.Retrieval.TopN), KeywordWeight: c.Retrieval.KeywordWeight,
 			Fusion: enumProto[kb.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
 			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity,
-			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms},
+			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms,
+			MaxPerDocument: ConvertInt[int, int32](c.Retrieval.MaxPerDocument), RecencyWeight: c.Retrieval.RecencyWeight,
+			RecencyHalfLifeDays: ConvertInt[int, int32](c.Retrieval.RecencyHalfLifeDays), DateKey: c.Retrieval.DateKey, PreferLatest: c.Retrieval.PreferLatest},
 	}
 }
 
@@ -112,7 +116,8 @@ func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfi
 		Embedding: kb.EmbeddingConfig{Model: &e.Model},
 		Retrieval: kb.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
 			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity,
-			TypoTolerance: &e.TypoTolerance, Synonyms: &e.Synonyms},
+			TypoTolerance: &e.TypoTolerance, Synonyms: &e.Synonyms, MaxPerDocument: &e.MaxPerDocument, RecencyWeight: &e.RecencyWeight,
+			RecencyHalfLifeDays: &e.RecencyHalfLifeDays, DateKey: &e.DateKey, PreferLatest: &e.PreferLatest},
 	})
 	return out
 }

@@ -25,7 +25,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, SourceUrl: d.Source.URL, Pages: int32(d.Content.Pages),
 		ChunkCount: int32(d.Chunked), Attempts: int32(d.Runs), Error: DocumentErrorProto(d.Error, d.RetryAt),
 		Metadata: d.Metadata, TypedMetadata: TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, Warnings: d.Content.Warnings, CreateTime: Timestamp(d.Created), UpdateTime: Timestamp(d.Updated),
-		Revision: d.UpdatedSeq, Unchanged: d.Unchanged, Batch: d.Batch,
+		Revision: d.UpdatedSeq, Unchanged: d.Unchanged, Batch: d.Batch, DocumentTime: Timestamp(d.OwnDate(&d.Content)),
 	}
 	if d.Rule != "" {
 		out.Access = &granaryv1.AccessRule{Id: d.Rule}

@@ -5,6 +5,7 @@ import { createConnectTransport } from "@connectrpc/connect-web";
 import { AlreadyExists } from "./errors.js";
 import { KnowledgeBase } from "./kb.js";
 import { Repeating } from "./retry.js";
+import { type Answer, type KnowledgeBases, type SearchOptions, search } from "./search.js";
 import { AccessService, KnowledgeBaseService, TenantAdminService } from "./v1.js";
 
 export interface Options {
@@ -62,6 +63,14 @@ export class Granary {
   /** Returns a handle to a knowledge base without calling the server. */
   kb(id: string): KnowledgeBase {
     return new KnowledgeBase(this, id.replace(/^knowledgeBases\//, ""));
+  }
+
+  /**
+   * Searches several knowledge bases as one: `["handbook", "tickets"]`, or with weights
+   * `{ handbook: 2, tickets: 1 }`. One that fails is named in the response's `knowledgeBases`.
+   */
+  search(kbs: KnowledgeBases, query: string, options: SearchOptions = {}): Promise<Answer> {
+    return search(this, kbs, query, options);
   }
 
   /** Creates a knowledge base. With `existOk`, an existing one is returned instead of an error. */

@@ -1,4 +1,3 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AccessOptions, accessOf } from "./access.js";
 import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
 import type { Granary } from "./client.js";
@@ -12,6 +11,7 @@ import {
   Unauthenticated,
   Unavailable,
 } from "./errors.js";
+import { type Answer, type SearchOptions, search } from "./search.js";
 import { type AddOptions, describe, type Item, itemsOf, type Source } from "./sources.js";
 import {
   AccessRuleService,
@@ -19,10 +19,6 @@ import {
   DocumentService,
   type DocumentState,
   type ExplainAccessResponse,
-  type SearchRequestSchema,
-  type SearchResponse,
-  SearchService,
-  type Hit as WireHit,
 } from "./v1.js";
 import { Waiting } from "./waiting.js";
 import { position, type WatchedEvent, type WatchOptions, watch } from "./watch.js";
@@ -37,15 +33,6 @@ export interface Added {
   /** With duplicate: its display name, metadata or expiry was updated. */
   updated: boolean;
 }
-
-/** A search result: a chunk that matches the query. */
-export type Hit = WireHit & {
-  /** A human-readable source reference, such as "keys.md › Signing keys › Rotation, page 3". */
-  citation: string;
-};
-
-/** A search response. Iterate over it to get the hits, best first. */
-export type Answer = Omit<SearchResponse, "hits"> & Iterable<Hit> & { hits: Hit[] };
 
 /** The maximum number of content bytes in one request. */
 const part = 4 << 20;
@@ -149,22 +136,8 @@ export class KnowledgeBase {
   }
 
   /** Searches the knowledge base and returns the matching chunks. `options` takes the other SearchRequest fields. */
-  async search(
-    query: string,
-    options: Omit<MessageInitShape<typeof SearchRequestSchema>, "$typeName" | "knowledgeBase" | "query"> & {
-      /** The maximum number of hits. Default: the knowledge base's setting, normally 10. */
-      topN?: number;
-    } = {},
-  ): Promise<Answer> {
-    const { topN, retrieval, ...rest } = options;
-    const answer = await this.granary.service(SearchService).search({
-      ...rest,
-      knowledgeBase: this.id,
-      query,
-      retrieval: { ...retrieval, ...(topN === undefined ? {} : { topN }) } as NonNullable<typeof retrieval>,
-    });
-    const hits = answer.hits.map((hit) => ({ ...hit, citation: citationOf(hit) }));
-    return { ...answer, hits, [Symbol.iterator]: () => hits[Symbol.iterator]() };
+  search(query: string, options: SearchOptions = {}): Promise<Answer> {
+    return search(this.granary, this.id, query, options);
   }
 
   /** Answers a question from the knowledge base, with citations, and waits for the whole answer. */
@@ -243,12 +216,6 @@ export class KnowledgeBase {
   private name(id: string): string {
     return id.startsWith("knowledgeBases/") ? id : `knowledgeBases/${this.id}/documents/${id}`;
   }
-}
-
-function citationOf(hit: WireHit): string {
-  const name = hit.displayName || hit.title || hit.document.slice(hit.document.lastIndexOf("/") + 1);
-  const place = [name, ...hit.headings].join(" › ");
-  return hit.page ? `${place}, page ${hit.page}` : place;
 }
 
 /** Reports whether this error would also fail every other write to the knowledge base. */

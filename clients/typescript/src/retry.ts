@@ -1,6 +1,7 @@
 import type { DescMessage, DescMethodStreaming, DescMethodUnary, MessageInitShape } from "@bufbuild/protobuf";
 import type { ContextValues, StreamResponse, Transport, UnaryResponse } from "@connectrpc/connect";
 import { errorOf, type GranaryError, ResourceExhausted, Unavailable } from "./errors.js";
+import { serializable } from "./json.js";
 
 /** The maximum total backoff of one call. */
 export const budgetMs = 30_000;
@@ -32,6 +33,7 @@ export class Repeating implements Transport {
       try {
         const answer = await this.to.unary(method, signal, timeoutMs, headers, input, context);
         this.reached = true;
+        serializable(answer.message);
         return answer;
       } catch (thrown) {
         const error = errorOf(thrown);
@@ -67,7 +69,9 @@ export class Repeating implements Transport {
 
 async function* typed<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {
   try {
-    yield* messages;
+    for await (const message of messages) {
+      yield serializable(message);
+    }
   } catch (thrown) {
     throw errorOf(thrown);
   }

@@ -16,6 +16,8 @@ export interface AddOptions extends AccessOptions {
   id?: string;
   /** Document metadata, for use in search filters. Pass integers beyond 2^53 as a bigint to keep all digits. */
   metadata?: Record<string, string | number | bigint | boolean | Date>;
+  /** The documents' own date, for ranking by recency. Default: a date in the name, the properties or the title. */
+  date?: Date;
   /** When the documents expire and are erased. */
   expires?: Date;
   /** The upload concurrency. Default: 4. */
@@ -63,18 +65,21 @@ export async function itemsOf(sources: Source[], options: AddOptions): Promise<I
   return all;
 }
 
-/** Returns the typed metadata and the expiry for a document spec. */
-export function describe(options: AddOptions): Partial<Pick<DocumentSpec, "typedMetadata" | "expiration">> {
+/** Returns the typed metadata, the date and the expiry for a document spec. */
+export function describe(
+  options: AddOptions,
+): Partial<Pick<DocumentSpec, "typedMetadata" | "documentTime" | "expiration">> {
   const typedMetadata = Object.fromEntries(
     Object.entries(options.metadata ?? {}).map(([key, value]) => [
       key,
       create(MetadataValueSchema, typeof value === "bigint" ? integer(value) : { value: typed(value) }),
     ]),
   );
+  const described = { typedMetadata, ...(options.date ? { documentTime: timestampFromDate(options.date) } : {}) };
   if (!options.expires) {
-    return { typedMetadata };
+    return described;
   }
-  return { typedMetadata, expiration: { case: "expireTime", value: timestampFromDate(options.expires) } };
+  return { ...described, expiration: { case: "expireTime", value: timestampFromDate(options.expires) } };
 }
 
 function integer(value: bigint): Partial<Pick<MetadataValue, "value" | "decimal">> {

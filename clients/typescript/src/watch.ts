@@ -1,5 +1,6 @@
 import type { Granary } from "./client.js";
 import { DeadlineExceeded, errorOf, type GranaryError, ResourceExhausted, Unavailable } from "./errors.js";
+import { serializable } from "./json.js";
 import { backoff, pauseAfter, sleep } from "./retry.js";
 import { type Event, EventService, type WatchEventsResponse } from "./v1.js";
 
@@ -22,7 +23,7 @@ const silenceMs = 45_000;
 export async function* watch(granary: Granary, kb: string, options: WatchOptions): AsyncGenerator<WatchedEvent> {
   for await (const message of messages(granary, kb, options)) {
     if (message.item.case === "event") {
-      yield { ...message.item.value, resumeToken: message.resumeToken };
+      yield serializable({ ...message.item.value, resumeToken: message.resumeToken });
     }
   }
 }

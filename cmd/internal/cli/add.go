@@ -23,6 +23,7 @@ type addOptions struct {
 	concurrency int
 	ttl         string
 	expires     string
+	date        string
 	origin      string
 	prune       bool
 	force       bool
@@ -93,6 +94,7 @@ func (o *addOptions) describing(f *pflag.FlagSet) {
 	f.StringVar(&o.onDuplicate, "on-duplicate", "return", "action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
 	o.access.add(f)
 	f.BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
+	f.StringVar(&o.date, "date", "", "the documents' own `date` or time, for ranking by recency (default: from name, properties or title)")
 	f.StringVar(&o.ttl, "ttl", "", "erase the documents after this duration, such as 30d or 12h")
 	f.StringVar(&o.expires, "expires", "", "erase the documents at this `time` (RFC 3339)")
 	f.StringVar(&o.origin, "origin", "", "stable `URL` that identifies the folder or file wherever it is stored (default: its path)")
@@ -127,6 +129,9 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 		KnowledgeBase: kbName(kb), MediaType: o.mediaType, OnDuplicate: granaryv1.OnDuplicate(n),
 	}
 	if spec.Access, err = o.access.rule(); err != nil {
+		return nil, err
+	}
+	if spec.DocumentTime, err = parseTimeFlag("--date", o.date); err != nil {
 		return nil, err
 	}
 	if err := setMetadata(spec, o.meta); err != nil {

@@ -153,6 +153,7 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 		TypedMetadata: ad.template.GetTypedMetadata(),
 		OnDuplicate:   ad.template.GetOnDuplicate(),
 		Expiration:    ad.template.GetExpiration(),
+		DocumentTime:  ad.template.GetDocumentTime(),
 		Access:        ad.template.GetAccess(),
 		RequestId:     requestID(),
 	}, s.source)

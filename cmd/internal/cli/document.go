@@ -133,6 +133,7 @@ func (o *output) document(d *granaryv1.Document) error {
 		{"chunks", fmt.Sprintf("%d, %d with vectors", d.GetChunkCount(), d.GetEmbeddedChunkCount())},
 		{"pages", pages},
 		{"bytes", o.bytesText(d.GetSizeBytes())},
+		{"date", stamp(d.GetDocumentTime())},
 		{"expires", stamp(d.GetExpireTime())},
 		{"type", d.GetMediaType()},
 		{"language", d.GetLanguage()},

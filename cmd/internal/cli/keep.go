@@ -60,6 +60,9 @@ func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
 		d.Metadata, d.TypedMetadata = t.GetMetadata(), t.GetTypedMetadata()
 		mask.Paths = append(mask.Paths, "metadata", "typed_metadata")
 	}
+	if d.DocumentTime = ad.template.GetDocumentTime(); d.GetDocumentTime() != nil {
+		mask.Paths = append(mask.Paths, "document_time")
+	}
 	if d.Access = ad.template.GetAccess(); d.GetAccess() != nil {
 		mask.Paths = append(mask.Paths, "access")
 	}

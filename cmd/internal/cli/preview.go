@@ -76,7 +76,8 @@ func (s *session) fillDraft(ctx context.Context, out *output, draft string, temp
 		res, err := s.addToDraft(ctx, draft, &granaryv1.DocumentSpec{
 			KnowledgeBase: template.GetKnowledgeBase(), DocumentId: src.id, DisplayName: tail(src.name, maxDisplayName), Origin: src.from,
 			MediaType: template.GetMediaType(), Metadata: template.GetMetadata(), TypedMetadata: template.GetTypedMetadata(),
-			OnDuplicate: template.GetOnDuplicate(), Expiration: template.GetExpiration(), Access: template.GetAccess(), RequestId: requestID()}, src)
+			DocumentTime: template.GetDocumentTime(),
+			OnDuplicate:  template.GetOnDuplicate(), Expiration: template.GetExpiration(), Access: template.GetAccess(), RequestId: requestID()}, src)
 		switch {
 		case err == nil && !tell:
 		case err == nil && out.json:

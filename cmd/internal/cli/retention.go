@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -127,13 +126,11 @@ func (o *addOptions) expire(spec *granaryv1.DocumentSpec) error {
 		}
 		spec.Expiration = &granaryv1.DocumentSpec_Ttl{Ttl: durationpb.New(ttl)}
 	case o.expires != "":
-		at, err := time.Parse(time.RFC3339, o.expires)
+		at, err := parseTimeFlag("--expires", o.expires)
 		if err != nil {
-			if at, err = time.Parse(time.DateOnly, o.expires); err != nil {
-				return usagef("--expires: %q is not a date or a time such as 2027-03-01T00:00:00Z", o.expires)
-			}
+			return err
 		}
-		spec.Expiration = &granaryv1.DocumentSpec_ExpireTime{ExpireTime: timestamppb.New(at)}
+		spec.Expiration = &granaryv1.DocumentSpec_ExpireTime{ExpireTime: at}
 	}
 	return nil
 }

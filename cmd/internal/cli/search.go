@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,10 +20,15 @@ func (a *app) searchCommand() *cobra.Command {
 semantic (vector) search. Options that you omit come from the knowledge base's settings. Put a
 phrase in double quotes to require an exact match.
 
+KB may list up to 16 knowledge bases, separated by commas, each with an optional weight:
+handbook,tickets:0.5. They are searched as one.
+
 Notes about the results, such as corrected typos, low confidence or documents that are still being
 processed, go to standard error.`,
 		Example: `  granary search handbook "how do I take parental leave"
   granary search papers attention --mode keyword --top 3 --filter 'metadata.year = "2017" AND page >= 3'
+  granary search handbook,tickets:0.5 "vpn drops" --max-per-document 1 --recency 0.3
+  granary search handbook leave --page-size 20
   granary search handbook leave --explain
   granary search handbook leave --json | jq -r '.hits[].text'`,
 		Args: minArgs("KB", "QUERY"),
@@ -36,10 +42,14 @@ processed, go to standard error.`,
 	cmd.Flags().BoolVar(&req.AllowStale, "allow-stale", false, "accept possibly stale results while the database is unavailable")
 	cmd.Flags().StringVar(&req.Language, "language", "", "query language as an ISO 639-1 code (default: detected from matching documents)")
 	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "number of adjacent chunks to show before and after each hit")
+	cmd.Flags().Int32Var(&req.PageSize, "page-size", 0, "return this many hits and a token for the next page, up to 500 hits in all")
+	cmd.Flags().StringVar(&req.PageToken, "page-token", "", "continue after the page that printed this `token`; requires --page-size")
 	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
 	set := addSettings(cmd, "retrieval.")
-	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
-		req.KnowledgeBase = kbName(args[0])
+	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
+		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
+			return err
+		}
 		req.Query = strings.Join(args[1:], " ")
 		req.Retrieval, req.AsUser = set.config.GetRetrieval(), user()
 		res, err := s.searchAsAsked(ctx, req)
@@ -65,6 +75,10 @@ func (o *output) answer(res *granaryv1.SearchResponse) error {
 	if res.GetDoubtful() {
 		o.notef("note: low confidence: these are the closest matches, but none appears to answer the query")
 	}
+	if res.GetNextPageToken() != "" {
+		defer o.notef("note: for the next page, add --page-token %s", oneLine(res.GetNextPageToken()))
+	}
+	nameKnowledgeBases(res)
 	explain := res.GetExplain() != nil
 	var err error
 	switch {
@@ -173,6 +187,9 @@ func hitPlace(h *granaryv1.Hit) []string {
 	if h.GetPage() > 0 {
 		parts = append(parts, fmt.Sprintf("page %d", h.GetPage()))
 	}
+	if t := h.GetDocumentTime(); t != nil {
+		parts = append(parts, t.AsTime().Format(time.DateOnly))
+	}
 	return append(parts, fmt.Sprintf("bytes %d–%d", h.GetStart(), h.GetEnd()), shortDoc(h.GetDocument()))
 }
 
@@ -195,9 +212,17 @@ func orHyphen(text string) string {
 func partsText(p *granaryv1.ScoreParts) string {
 	text := fmt.Sprintf("keyword=%.3f bm25=%.3f", p.GetKeyword(), p.GetBm25())
 	if p.GetHasVector() {
-		return text + fmt.Sprintf(" vector=%.3f", p.GetVector())
+		text += fmt.Sprintf(" vector=%.3f", p.GetVector())
+	} else {
+		text += " vector=none"
 	}
-	return text + " vector=none"
+	if p.GetRecency() != 0 {
+		text += fmt.Sprintf(" recency=%.3f", p.GetRecency())
+	}
+	if p.GetWeight() != 0 {
+		text += fmt.Sprintf(" weight=%.3f", p.GetWeight())
+	}
+	return text
 }
 
 // explanation prints how an answer was made.

@@ -31,6 +31,11 @@ func settingFlags() []setting {
 		{"diversity", "retrieval.diversity", "penalty for passages similar to a better hit from the same document, 0 to 1"},
 		{"typo-tolerance", "retrieval.typo_tolerance", "correct misspelled query words; --typo-tolerance=false disables it"},
 		{"synonyms", "retrieval.synonyms", `synonym rules, such as "pto, paid time off; k8s => kubernetes"`},
+		{"max-per-document", "retrieval.max_per_document", "maximum number of hits from one document; 0 means no limit"},
+		{"recency", "retrieval.recency_weight", "recency boost: share of the score that decays with a document's age, 0 to 1"},
+		{"half-life-days", "retrieval.recency_half_life_days", "age in days at which the recency boost is halved"},
+		{"date-key", "retrieval.date_key", "metadata key that holds a document's date"},
+		{"prefer-latest", "retrieval.prefer_latest", `rank editions by date if the query asks for the "latest"; --prefer-latest=false disables it`},
 	}
 }
 

@@ -346,6 +346,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	}
 	n.gateway, err = gateway.New(gateway.Config{Answers: answers, Conversations: n.store, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
+		MultiSearcher:    n.grains.MultiSearcher(),
 		CheckScopeFilter: checkScopeFilter, AccessTimeout: n.cfg.Doubles.AccessTimeout, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
 		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
 		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),

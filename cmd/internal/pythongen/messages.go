@@ -12,6 +12,7 @@ import (
 // also are classes written by hand that messages have as a second base: what people would
 // otherwise write again and again.
 var also = map[protoreflect.FullName]string{
+	"granary.v1.Document":       "Identified",
 	"granary.v1.Hit":            "Cited",
 	"granary.v1.SearchResponse": "Hits",
 }
@@ -49,7 +50,7 @@ func (s *source) file(f *protogen.File) error {
 			base = append(base, name)
 		}
 	}
-	for _, name := range []string{"Cited", "Hits"} {
+	for _, name := range []string{"Cited", "Hits", "Identified"} {
 		if strings.Contains(text, "("+name+",") {
 			mixins = append(mixins, name)
 		}

@@ -3,7 +3,6 @@ package tools
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	queryAbout = "Runs a hybrid (semantic and keyword) search in one knowledge base. Returns the full text of each passage, " +
+	queryAbout = "Runs a hybrid (semantic and keyword) search in one or several knowledge bases. Returns the full text of each passage, " +
 		"most relevant first. Use quotation marks for an exact phrase. Pass a passage's id to read for the surrounding " +
 		"text."
 	filterAbout = `A filter looks like metadata.team = "search" AND (type = "application/pdf" OR name : "*.md") AND created >= 2026-01-31. ` +
@@ -30,7 +29,7 @@ const (
 
 type queryIn struct {
 	Query         string `json:"query" jsonschema:"the search query, as a full question or sentence"`
-	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id; optional if there is only one"`
+	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id, or several separated by commas; optional if there is only one"`
 	Filter        string `json:"filter,omitempty" jsonschema:"filter expression that restricts the documents, such as metadata.team = \"search\" AND type = \"application/pdf\" AND created >= 2026-01-31"`
 	TopN          int    `json:"top_n,omitempty" jsonschema:"maximum number of passages (default 8, at most 50)"`
 	MaxChars      int    `json:"max_chars,omitempty" jsonschema:"maximum characters in the response (default 12000, at most 40000)"`
@@ -41,8 +40,9 @@ func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, err
 	if err != nil {
 		return nil, err
 	}
-	r, err := t.Searches.Search(ctx, &v1.SearchRequest{KnowledgeBase: base, Query: in.Query, Filter: in.Filter,
-		Retrieval: &v1.RetrievalConfig{TopN: new(int32(capped(in.TopN, queryTop, maxQueryTop)))}})
+	req := &v1.SearchRequest{Query: in.Query, Filter: in.Filter, Retrieval: &v1.RetrievalConfig{TopN: new(int32(capped(in.TopN, queryTop, maxQueryTop)))}}
+	setTargets(req, strings.Split(base, ","))
+	r, err := t.Searches.Search(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +75,10 @@ func notes(r *v1.SearchResponse) []string {
 	case r.GetDoubtful():
 		out = append(out, "Low confidence: these are the closest passages, but they may not answer the question.")
 	}
-	if note := correctionNote([]*v1.SearchResponse{r}); note != "" {
-		out = append(out, note)
+	for _, note := range []string{failureNote(r), correctionNote(r)} {
+		if note != "" {
+			out = append(out, note)
+		}
 	}
 	if r.GetFallbackUsed() != "" {
 		out = append(out, "The search used a fallback: "+inside.Sentence(r.GetMessage()))
@@ -87,15 +89,11 @@ func notes(r *v1.SearchResponse) []string {
 	return out
 }
 
-// correctionNote reports the typos that searches corrected, or returns "".
-func correctionNote(found []*v1.SearchResponse) string {
+// correctionNote reports the typos that a search corrected, or returns "".
+func correctionNote(r *v1.SearchResponse) string {
 	var words []string
-	for _, r := range found {
-		for _, c := range r.GetCorrections() {
-			if text := fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected()); !slices.Contains(words, text) {
-				words = append(words, text)
-			}
-		}
+	for _, c := range r.GetCorrections() {
+		words = append(words, fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected()))
 	}
 	if len(words) == 0 {
 		return ""

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -27,8 +26,7 @@ const (
 	searchResults  = 10
 	resultChars    = 1_500 // longer than a chunk by the built-in settings
 	searchedAtOnce = 4
-	// maxSearched is how many knowledge bases one search looks into: each is a call that counts
-	// against the tenant's limits.
+	// maxSearched is how many knowledge bases one search looks into: the limit of the API.
 	maxSearched = 16
 	fetchBytes  = 40_000 // some 10,000 tokens
 	valueChars  = 200
@@ -49,8 +47,6 @@ type searchResult struct {
 	Title string `json:"title"`
 	Text  string `json:"text"`
 	URL   string `json:"url"`
-
-	score float64
 }
 
 func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, error) {
@@ -58,40 +54,51 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 	if err != nil {
 		return nil, err
 	}
-	found, errs := make([]*v1.SearchResponse, len(bases)), make([]error, len(bases))
-	each(len(bases), func(i int) {
-		found[i], errs[i] = t.Searches.Search(ctx, &v1.SearchRequest{KnowledgeBase: bases[i], Query: in.Query,
-			// Scores of different knowledge bases can be compared in this one only.
-			Retrieval: &v1.RetrievalConfig{TopN: new(int32(searchResults)), Fusion: v1.Fusion_FUSION_CONVEX.Enum()}})
-	})
 	out := searchOut{Results: []searchResult{}}
-	failures := 0
-	for i, answer := range found {
-		if errs[i] != nil {
-			failures, err = failures+1, errs[i]
-			continue
-		}
-		for _, hit := range answer.GetHits() {
-			p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
-			out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip(hit.GetText(), resultChars), hitLink(ctx, hit), hit.GetScore()})
-		}
+	if len(bases) == 0 {
+		return object(out)
 	}
-	if failures > 0 && failures == len(bases) {
+	req := &v1.SearchRequest{Query: in.Query, Retrieval: &v1.RetrievalConfig{TopN: new(int32(searchResults))}}
+	setTargets(req, bases)
+	found, err := t.Searches.Search(ctx, req)
+	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(out.Results, func(a, b searchResult) int { return cmp.Compare(b.score, a.score) })
-	out.Results = out.Results[:min(searchResults, len(out.Results))]
-	if failures > 0 {
-		out.Message = fmt.Sprintf("The search failed in %d of %d knowledge bases: %s", failures, len(bases), t.Explain(ctx, err))
+	for _, hit := range found.GetHits() {
+		p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
+		out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip(hit.GetText(), resultChars), hitLink(ctx, hit)})
 	}
-	if note := correctionNote(found); note != "" {
-		out.Message = strings.TrimSpace(out.Message + " " + note)
-	}
+	out.Message = strings.TrimSpace(failureNote(found) + " " + correctionNote(found))
 	if more {
 		out.Message = strings.TrimSpace(fmt.Sprintf("%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
 			out.Message, maxSearched))
 	}
 	return object(out)
+}
+
+// setTargets names the knowledge bases of a search.
+func setTargets(req *v1.SearchRequest, ids []string) {
+	if len(ids) == 1 {
+		req.KnowledgeBase = ids[0]
+		return
+	}
+	for _, id := range ids {
+		req.KnowledgeBases = append(req.KnowledgeBases, &v1.SearchTarget{KnowledgeBase: strings.TrimSpace(id)})
+	}
+}
+
+// failureNote names the knowledge bases in which a search failed, or returns "".
+func failureNote(r *v1.SearchResponse) string {
+	var failed []string
+	for _, k := range r.GetKnowledgeBases() {
+		if k.GetErrorReason() != "" {
+			failed = append(failed, fmt.Sprintf("%s: %s", strings.TrimPrefix(k.GetKnowledgeBase(), "knowledgeBases/"), inside.Sentence(k.GetErrorMessage())))
+		}
+	}
+	if len(failed) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The search failed in %d of %d knowledge bases. %s", len(failed), len(r.GetKnowledgeBases()), strings.Join(failed, " "))
 }
 
 type fetchIn struct {

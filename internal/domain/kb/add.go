@@ -23,6 +23,7 @@ type AddRequest struct {
 	Limits      Limits
 	ExpireAt    time.Time     // absolute expiry; zero means none
 	TTL         time.Duration // expiry relative to Now; 0 means none
+	Date        time.Time     // the document's own date; zero means none
 	Now         time.Time
 	// Granted is the knowledge base's allotment of the tenant's storage quota, in bytes. If it is
 	// nil, only Limits applies.
@@ -216,6 +217,9 @@ func (r *AddRequest) check() error {
 	if err := checkMetadata("spec.metadata", r.Metadata); err != nil {
 		return err
 	}
+	if err := checkDate("spec.document_time", r.Date); err != nil {
+		return err
+	}
 	if err := r.checkExpiry(); err != nil || r.Source.URL == "" {
 		return err
 	}
@@ -259,6 +263,9 @@ func (k *KB) mergedDescription(r AddRequest, d *Document) Description {
 	if !r.ExpireAt.IsZero() {
 		is.ExpireAt = r.ExpireAt
 	}
+	if !r.Date.IsZero() {
+		is.Date = r.Date
+	}
 	is.Batch = firstOf(r.Batch, is.Batch)
 	switch {
 	case r.Origin != "":
@@ -275,7 +282,7 @@ func (k *KB) addNew(r AddRequest, id string) (Addition, error) {
 	}
 	return Addition{ID: id, Events: []Event{&DocumentAdded{ID: id, Version: 1, Name: r.Name, MediaType: r.MediaType,
 		Metadata: r.Metadata, Types: r.Types, Source: r.Source, Origin: r.Origin, OnDuplicate: r.OnDuplicate,
-		Chunking: r.Chunking, ExpireAt: r.ExpireAt, Site: r.Site, Batch: r.Batch, Access: r.Access}}}, nil
+		Chunking: r.Chunking, ExpireAt: r.ExpireAt, Date: r.Date, Site: r.Site, Batch: r.Batch, Access: r.Access}}}, nil
 }
 
 // nextVersion decides the next version of d from a new request.
@@ -290,8 +297,11 @@ func (k *KB) nextVersion(r AddRequest, d *Document) (Addition, error) {
 	if r.ExpireAt.IsZero() && !d.keepsExpiry(r) {
 		is.ExpireAt = time.Time{}
 	}
+	if r.Date.IsZero() && !d.has(r.Source) {
+		is.Date = time.Time{} // it was the date of other content
+	}
 	e := &DocumentAdded{ID: d.ID, Version: d.Version + 1, Name: is.Name, MediaType: r.MediaType, Metadata: is.Metadata, Types: is.Types,
-		Source: r.Source, Origin: is.Origin, OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, ExpireAt: is.ExpireAt, Site: r.Site, Batch: is.Batch}
+		Source: r.Source, Origin: is.Origin, OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, ExpireAt: is.ExpireAt, Date: is.Date, Site: r.Site, Batch: is.Batch}
 	var events []Event
 	switch {
 	case r.Format != FormatFirst && d.refetches(r):

@@ -161,7 +161,7 @@ func (k *KB) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	if !e.Renewed || d.VersionAt.IsZero() {
 		d.VersionAt = at
 	}
-	d.ExpireAt, d.Origin = e.ExpireAt, k.origin(d, e)
+	d.ExpireAt, d.Date, d.Origin = e.ExpireAt, e.Date, k.origin(d, e)
 	d.Name, d.MediaType, d.OnDuplicate = e.Name, e.MediaType, e.OnDuplicate
 	d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
 	d.Chunking, d.Version, d.Source, d.State = e.Chunking, e.Version, e.Source, StateQueued
@@ -190,7 +190,7 @@ func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
 		return fmt.Errorf("document %q does not exist", e.ID)
 	}
 	d := old.clone()
-	d.Name, d.Origin, d.ExpireAt, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Batch
+	d.Name, d.Origin, d.ExpireAt, d.Date, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Date, e.Batch
 	d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
 	d.touch(seq, at)
 	k.retainPrevious(old, d, seq, at)

@@ -70,18 +70,32 @@ type RetrievalConfig struct {
 	Diversity     *float64    `json:"diversity,omitempty"`
 	TypoTolerance *bool       `json:"typo_tolerance,omitempty"`
 	Synonyms      *string     `json:"synonyms,omitempty"` // see [ParseSynonyms]
+
+	MaxPerDocument      *int     `json:"max_per_document,omitempty"`
+	RecencyWeight       *float64 `json:"recency_weight,omitempty"`
+	RecencyHalfLifeDays *int     `json:"recency_half_life_days,omitempty"`
+	DateKey             *string  `json:"date_key,omitempty"`
+	PreferLatest        *bool    `json:"prefer_latest,omitempty"`
 }
 
 // WithoutNewDefaults unsets the settings of [FormatThird] that have their built-in values, so that
 // an earlier format can store the result.
 func (c RetrievalConfig) WithoutNewDefaults() RetrievalConfig {
-	if equal(c.TypoTolerance, ptr(true)) {
-		c.TypoTolerance = nil
-	}
-	if equal(c.Synonyms, ptr("")) {
-		c.Synonyms = nil
-	}
+	d := BuiltIn("").Retrieval
+	unsetIfEqual(&c.TypoTolerance, d.TypoTolerance)
+	unsetIfEqual(&c.Synonyms, d.Synonyms)
+	unsetIfEqual(&c.MaxPerDocument, d.MaxPerDocument)
+	unsetIfEqual(&c.RecencyWeight, d.RecencyWeight)
+	unsetIfEqual(&c.RecencyHalfLifeDays, d.RecencyHalfLifeDays)
+	unsetIfEqual(&c.DateKey, d.DateKey)
+	unsetIfEqual(&c.PreferLatest, d.PreferLatest)
 	return c
+}
+
+func unsetIfEqual[T comparable](field **T, value *T) {
+	if equal(*field, value) {
+		*field = nil
+	}
 }
 
 // Effective is a configuration with every field resolved.
@@ -101,6 +115,12 @@ type Effective struct {
 	TypoTolerance    bool
 	Synonyms         string
 	Sources          Sources
+
+	MaxPerDocument      int
+	RecencyWeight       float64
+	RecencyHalfLifeDays int
+	DateKey             string
+	PreferLatest        bool
 }
 
 // Sources has the layer that decided each of [SettingPaths].
@@ -109,7 +129,8 @@ type Sources [len(SettingPaths)]Layer
 // SettingPaths name the fields of a [Config].
 var SettingPaths = [...]string{"chunking.target_words", "chunking.max_words", "chunking.overlap_sentences", "embedding.model",
 	"retrieval.mode", "retrieval.top_n", "retrieval.keyword_weight", "retrieval.fusion", "retrieval.min_score", "retrieval.candidates",
-	"retrieval.rerank", "retrieval.diversity", "retrieval.typo_tolerance", "retrieval.synonyms"}
+	"retrieval.rerank", "retrieval.diversity", "retrieval.typo_tolerance", "retrieval.synonyms",
+	"retrieval.max_per_document", "retrieval.recency_weight", "retrieval.recency_half_life_days", "retrieval.date_key", "retrieval.prefer_latest"}
 
 // Of returns the layer that decided the field of a path.
 func (s Sources) Of(path string) Layer { return s[slices.Index(SettingPaths[:], path)] }
@@ -133,7 +154,8 @@ func BuiltIn(model string) Config {
 		Embedding: EmbeddingConfig{Model: &model},
 		Retrieval: RetrievalConfig{Mode: ptr(ModeHybrid), TopN: ptr(10), KeywordWeight: ptr(0.5),
 			Fusion: ptr(FusionConvex), MinScore: ptr(0.0), Candidates: ptr(100), Rerank: ptr(true), Diversity: ptr(0.5),
-			TypoTolerance: ptr(true), Synonyms: ptr("")},
+			TypoTolerance: ptr(true), Synonyms: ptr(""),
+			MaxPerDocument: ptr(0), RecencyWeight: ptr(0.0), RecencyHalfLifeDays: ptr(365), DateKey: ptr(""), PreferLatest: ptr(true)},
 	}
 }
 
@@ -158,6 +180,11 @@ func Resolve(builtIn, tenant, own, call Config) Effective {
 	pick(&e, "retrieval.diversity", &e.Diversity, layers, func(c *Config) *float64 { return c.Retrieval.Diversity })
 	pick(&e, "retrieval.typo_tolerance", &e.TypoTolerance, layers, func(c *Config) *bool { return c.Retrieval.TypoTolerance })
 	pick(&e, "retrieval.synonyms", &e.Synonyms, layers, func(c *Config) *string { return c.Retrieval.Synonyms })
+	pick(&e, "retrieval.max_per_document", &e.MaxPerDocument, layers, func(c *Config) *int { return c.Retrieval.MaxPerDocument })
+	pick(&e, "retrieval.recency_weight", &e.RecencyWeight, layers, func(c *Config) *float64 { return c.Retrieval.RecencyWeight })
+	pick(&e, "retrieval.recency_half_life_days", &e.RecencyHalfLifeDays, layers, func(c *Config) *int { return c.Retrieval.RecencyHalfLifeDays })
+	pick(&e, "retrieval.date_key", &e.DateKey, layers, func(c *Config) *string { return c.Retrieval.DateKey })
+	pick(&e, "retrieval.prefer_latest", &e.PreferLatest, layers, func(c *Config) *bool { return c.Retrieval.PreferLatest })
 	return e
 }
 
@@ -188,6 +215,9 @@ func (c Config) Validate(known func(model string) bool) error {
 	v = checkRange(v, "config.retrieval.min_score", c.Retrieval.MinScore, 0, 1)
 	v = checkRange(v, "config.retrieval.candidates", c.Retrieval.Candidates, 10, 1000)
 	v = checkRange(v, "config.retrieval.diversity", c.Retrieval.Diversity, 0, 1)
+	v = checkRange(v, "config.retrieval.max_per_document", c.Retrieval.MaxPerDocument, 0, 100)
+	v = checkRange(v, "config.retrieval.recency_weight", c.Retrieval.RecencyWeight, 0, 1)
+	v = checkRange(v, "config.retrieval.recency_half_life_days", c.Retrieval.RecencyHalfLifeDays, 1, 36500)
 	if s := c.Retrieval.Synonyms; s != nil {
 		if _, err := ParseSynonyms(*s); err != nil {
 			v = append(v, FieldViolation{"config.retrieval.synonyms", err.Error()})
@@ -250,4 +280,10 @@ var configFields = map[string]func(dst, src *Config){
 	"config.retrieval.diversity":        func(d, s *Config) { d.Retrieval.Diversity = s.Retrieval.Diversity },
 	"config.retrieval.typo_tolerance":   func(d, s *Config) { d.Retrieval.TypoTolerance = s.Retrieval.TypoTolerance },
 	"config.retrieval.synonyms":         func(d, s *Config) { d.Retrieval.Synonyms = s.Retrieval.Synonyms },
+
+	"config.retrieval.max_per_document":       func(d, s *Config) { d.Retrieval.MaxPerDocument = s.Retrieval.MaxPerDocument },
+	"config.retrieval.recency_weight":         func(d, s *Config) { d.Retrieval.RecencyWeight = s.Retrieval.RecencyWeight },
+	"config.retrieval.recency_half_life_days": func(d, s *Config) { d.Retrieval.RecencyHalfLifeDays = s.Retrieval.RecencyHalfLifeDays },
+	"config.retrieval.date_key":               func(d, s *Config) { d.Retrieval.DateKey = s.Retrieval.DateKey },
+	"config.retrieval.prefer_latest":          func(d, s *Config) { d.Retrieval.PreferLatest = s.Retrieval.PreferLatest },
 }

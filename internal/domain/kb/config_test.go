@@ -21,7 +21,8 @@ func full(n int) kb.Config {
 		Embedding: kb.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
 		Retrieval: kb.RetrievalConfig{Mode: ptr(kb.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
 			Fusion: ptr(kb.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
-			TypoTolerance: ptr(n%2 == 1), Synonyms: ptr(fmt.Sprintf("a, b%d", n))},
+			TypoTolerance: ptr(n%2 == 1), Synonyms: ptr(fmt.Sprintf("a, b%d", n)), MaxPerDocument: ptr(n), RecencyWeight: ptr(0.1 * float64(n)),
+			RecencyHalfLifeDays: ptr(30 + n), DateKey: ptr(fmt.Sprint("date", n)), PreferLatest: ptr(n%2 == 1)},
 	}
 }
 
@@ -171,7 +172,8 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 		expected := kb.Effective{TargetWords: *c.Chunking.TargetWords, MaxWords: *c.Chunking.MaxWords, OverlapSentences: *c.Chunking.OverlapSentences,
 			Model: *c.Embedding.Model, Mode: *c.Retrieval.Mode, TopN: *c.Retrieval.TopN, KeywordWeight: *c.Retrieval.KeywordWeight,
 			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity,
-			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms}
+			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms, MaxPerDocument: *c.Retrieval.MaxPerDocument,
+			RecencyWeight: *c.Retrieval.RecencyWeight, RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays, DateKey: *c.Retrieval.DateKey, PreferLatest: *c.Retrieval.PreferLatest}
 		for path := range leaves(&c) {
 			expected.Sources[slices.Index(kb.SettingPaths[:], strings.TrimPrefix(path, "config."))] = kb.LayerBuiltIn + kb.Layer(want)
 		}

@@ -129,6 +129,8 @@ type Content struct {
 	Title     string   `json:"title,omitempty"`
 	Pages     int      `json:"pages,omitempty"`
 	Warnings  []string `json:"warnings,omitempty"`
+
+	Date time.Time `json:"date,omitzero"` // from the file's properties
 }
 
 // Document is a document with its newest version and its searchable content. Values are immutable
@@ -167,6 +169,7 @@ type Document struct {
 	Created     time.Time         `json:"created"`
 	VersionAt   time.Time         `json:"version_at,omitzero"` // when the newest version was added
 	ExpireAt    time.Time         `json:"expire_at,omitzero"`  // the document's own expiry
+	Date        time.Time         `json:"date,omitzero"`       // the date that was set; see [Document.OwnDate]
 	Updated     time.Time         `json:"updated"`
 	Trace       *Trace            `json:"trace,omitempty"`   // trace of the call that added the newest version, while that is pending
 	Erasure     *Erasure          `json:"erasure,omitempty"` // while it is being deleted

@@ -41,6 +41,7 @@ type DraftSource struct {
 	OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
 	Chunking    *ChunkingConfig   `json:"chunking,omitempty"`
 	ExpireAt    time.Time         `json:"expire_at,omitzero"`
+	Date        time.Time         `json:"date,omitzero"`
 	TTL         time.Duration     `json:"ttl,omitempty"`
 	Source      Source            `json:"source"`
 	Reading     *ParseResult      `json:"reading,omitempty"` // nil until parsed
@@ -62,7 +63,7 @@ func NewDraftSource(r AddRequest) (*DraftSource, error) {
 		return nil, err
 	}
 	s := &DraftSource{Document: r.ID, Origin: r.Origin, Name: r.Name, MediaType: r.MediaType, Metadata: r.Metadata, Types: r.Types,
-		OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, Source: r.Source, Access: r.Access}
+		OnDuplicate: r.OnDuplicate, Chunking: r.Chunking, Date: r.Date, Source: r.Source, Access: r.Access}
 	if s.ExpireAt = r.ExpireAt; r.TTL != 0 {
 		s.ExpireAt, s.TTL = time.Time{}, r.TTL // counts from the commit
 	}
@@ -72,7 +73,7 @@ func NewDraftSource(r AddRequest) (*DraftSource, error) {
 // Request returns the request that adds the source to the knowledge base.
 func (s *DraftSource) Request() AddRequest {
 	return AddRequest{ID: s.Document, Origin: s.Origin, Name: s.Name, MediaType: s.MediaType, Metadata: s.Metadata, Types: s.Types,
-		OnDuplicate: s.OnDuplicate, Chunking: s.Chunking, ExpireAt: s.ExpireAt, TTL: s.TTL, Source: s.Source, Access: s.Access}
+		OnDuplicate: s.OnDuplicate, Chunking: s.Chunking, ExpireAt: s.ExpireAt, TTL: s.TTL, Date: s.Date, Source: s.Source, Access: s.Access}
 }
 
 // same reports whether two sources identify the same document.

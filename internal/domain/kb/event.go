@@ -75,6 +75,7 @@ type (
 		OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
 		Chunking    *ChunkingConfig   `json:"chunking,omitempty"`
 		ExpireAt    time.Time         `json:"expire_at,omitzero"` // the document's own expiry
+		Date        time.Time         `json:"date,omitzero"`      // see [Document.Date]
 		Refetch     bool              `json:"refetch,omitempty"`  // Source is the previous version's until the fetch finds a change
 		Site        string            `json:"site,omitempty"`     // website whose sync adds it
 		Batch       string            `json:"batch,omitempty"`    // batch that it is added in

@@ -59,6 +59,9 @@ func Fit(format int, events []Event) error {
 	if format >= FormatNewest {
 		return nil
 	}
+	for _, e := range events {
+		dropContentDate(e)
+	}
 	if format >= FormatSecond {
 		return fieldsSecond.check(events)
 	}

@@ -43,12 +43,13 @@ type Description struct {
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Types    ValueTypes        `json:"types,omitempty"`
 	ExpireAt time.Time         `json:"expire_at,omitzero"`
+	Date     time.Time         `json:"date,omitzero"`
 	Batch    string            `json:"batch,omitempty"`
 }
 
 // description returns the document's user-settable fields.
 func (d *Document) description() Description {
-	return Description{Name: d.Name, Origin: d.Origin, Metadata: d.Metadata, Types: d.Types, ExpireAt: d.ExpireAt, Batch: d.Batch}
+	return Description{Name: d.Name, Origin: d.Origin, Metadata: d.Metadata, Types: d.Types, ExpireAt: d.ExpireAt, Date: d.Date, Batch: d.Batch}
 }
 
 // same reports whether all fields are equal, including origin and batch.
@@ -56,7 +57,7 @@ func (d Description) same(o Description) bool {
 	return d.Origin == o.Origin && d.Batch == o.Batch && d.sameContent(o)
 }
 
-// sameContent reports whether name, expiry and metadata are equal.
+// sameContent reports whether name, expiry, date and metadata are equal.
 func (d Description) sameContent(o Description) bool {
-	return d.Name == o.Name && d.ExpireAt.Equal(o.ExpireAt) && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
+	return d.Name == o.Name && d.ExpireAt.Equal(o.ExpireAt) && d.Date.Equal(o.Date) && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
 }

@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"time"
 )
 
 // A packed snapshot decodes several times faster than JSON, which shortens the cold start of a
 // large knowledge base. It consists of packedMark followed by length-prefixed records: the JSON of
 // the image without documents, then two records per document. The first is the JSON of its rare
-// fields and is usually empty. The second holds the common fields; see [Document.common].
+// fields and is usually empty. The second holds the common fields; see [Document.common]. It ends
+// with the document's dates if it has any, which requires [FormatThird].
 const packedMark = "\x00kb1"
 
 var errPacked = errors.New("a record is truncated or too long")
@@ -98,7 +100,9 @@ func (im image) pack() ([]byte, error) {
 	for _, d := range docs {
 		rest, w.out = *d, w.out[:0]
 		rest.access = nil // restored from Rule
+		dates := rest.takeDates()
 		rest.common(&w)
+		dates.write(&w)
 		var rare []byte
 		if !isZero(&rest) {
 			if rare, err = json.Marshal(&rest); err != nil {
@@ -132,7 +136,8 @@ func (im *image) decode(data []byte) error {
 			}
 		}
 		r = fieldReader{in: common, texts: string(common)}
-		if d.common(&r); r.failed || len(r.in) > 0 {
+		d.common(&r)
+		if d.readDates(&r); r.failed || len(r.in) > 0 {
 			return errPacked
 		}
 		im.Documents = append(im.Documents, d)
@@ -153,4 +158,38 @@ func cutRecord(b []byte) (record, rest []byte) {
 		return nil, nil
 	}
 	return b[used : used+int(n)], b[used+int(n):]
+}
+
+// packedDates are the date that was set, and those in the properties of the newest and the searchable version.
+type packedDates [3]time.Time
+
+// takeDates moves the dates out of d, which is a shallow copy.
+func (d *Document) takeDates() packedDates {
+	dates := packedDates{takeAndZero(&d.Date), takeAndZero(&d.Content.Date)}
+	if d.Live != nil && !d.Live.Date.IsZero() {
+		d.Live = new(*d.Live)
+		dates[2] = takeAndZero(&d.Live.Date)
+	}
+	return dates
+}
+
+func (p packedDates) write(w *fieldWriter) {
+	if p == (packedDates{}) {
+		return
+	}
+	for i := range p {
+		w.time(&p[i])
+	}
+}
+
+func (d *Document) readDates(r *fieldReader) {
+	if len(r.in) == 0 {
+		return
+	}
+	var live time.Time
+	r.time(&d.Date)
+	r.time(&d.Content.Date)
+	if r.time(&live); d.Live != nil {
+		d.Live.Date = live
+	}
 }

@@ -64,6 +64,9 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 			return invalidField("document.expire_time", "must be in the future")
 		}
 		is.ExpireAt = r.ExpireAt
+	case "document_time":
+		is.Date = r.Date
+		return checkDate("document.document_time", r.Date)
 	case "origin":
 		is.Origin = firstOf(r.Origin, d.Source.URL)
 		holder := k.fromOrigin(is.Origin)

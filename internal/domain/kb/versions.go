@@ -24,6 +24,7 @@ type FormerVersion struct {
 	Name     string            `json:"name,omitempty"`
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Types    ValueTypes        `json:"types,omitempty"`
+	Date     time.Time         `json:"date,omitzero"`
 	// Live is nil if only the name or metadata changed. The content is then that of the next
 	// version, even after a reindex.
 	Live  *Live  `json:"live,omitempty"`
@@ -96,7 +97,7 @@ func (d *Document) asOf(revision int64) (*Document, *Input) {
 			continue
 		}
 		was := d.clone()
-		was.Name, was.Metadata, was.Types, was.Shown = v.Name, v.Metadata, v.Types, v.Shown
+		was.Name, was.Metadata, was.Types, was.Date, was.Shown = v.Name, v.Metadata, v.Types, v.Date, v.Shown
 		was.Live, was.Next, was.Former, was.Past = live, nil, nil, nil
 		if input != nil {
 			was.Source = input.Source
@@ -117,7 +118,7 @@ func (d *Document) FormerContent(version int64) FormerVersion {
 }
 
 func (d *Document) sameNameAndMetadata(o *Document) bool {
-	return d.Name == o.Name && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
+	return d.Name == o.Name && d.Date.Equal(o.Date) && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
 }
 
 // pastSources returns the distinct knowledge base blobs that previous versions refer to.

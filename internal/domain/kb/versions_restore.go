@@ -83,7 +83,7 @@ func (d *Document) restore(was *Document, input *Input) (events []Event, r Resto
 		case input != nil && input.Source.File == d.Source.File: // otherwise deleting a file would miss its document
 			r.Version++
 			return append(events, &DocumentAdded{ID: d.ID, Version: r.Version, Name: was.Name, MediaType: input.MediaType, Metadata: was.Metadata,
-				Types: was.Types, Source: input.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: input.Chunking, ExpireAt: d.ExpireAt}), r
+				Types: was.Types, Source: input.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: input.Chunking, ExpireAt: d.ExpireAt, Date: was.Date}), r
 		case was.Live != d.Live:
 			r.Outcome, r.Version = RestoreNotKept, 0
 			return nil, r
@@ -92,7 +92,7 @@ func (d *Document) restore(was *Document, input *Input) (events []Event, r Resto
 	}
 	if !d.sameNameAndMetadata(was) {
 		is := d.description()
-		is.Name, is.Metadata, is.Types = was.Name, was.Metadata, was.Types
+		is.Name, is.Metadata, is.Types, is.Date = was.Name, was.Metadata, was.Types, was.Date
 		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
 	}
 	return events, r

@@ -73,7 +73,7 @@ func (k *KB) retainPrevious(old, d *Document, seq int64, at time.Time) {
 	}
 	versions := old.past().Versions
 	if replaced := old.Live.Attempt != d.Live.Attempt; replaced || !d.sameNameAndMetadata(old) {
-		v := FormerVersion{Shown: old.Shown, Ended: at, Name: old.Name, Metadata: old.Metadata, Types: old.Types}
+		v := FormerVersion{Shown: old.Shown, Ended: at, Name: old.Name, Metadata: old.Metadata, Types: old.Types, Date: old.Date}
 		if replaced {
 			v.Live, v.Input = old.Live, old.liveInput()
 		}

@@ -1,4 +1,4 @@
-"""Convenience mixins for hits and search responses."""
+"""Convenience mixins for documents, hits and search responses."""
 
 from __future__ import annotations
 
@@ -6,11 +6,30 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, cast
 
 if TYPE_CHECKING:
-    from .v1 import Hit, SearchResponse
+    from .v1 import Document, Hit, SearchResponse
+
+
+class Identified:
+    """Adds the short id to a document."""
+
+    @property
+    def id(self) -> str:
+        """The last part of the resource name, as ``kb.document`` and ``kb.remove`` take it."""
+        return cast("Document", self).name.rpartition("/")[2]
 
 
 class Cited:
-    """Adds a citation to a hit."""
+    """Adds a citation and short ids to a hit."""
+
+    @property
+    def document_id(self) -> str:
+        """The id of the hit's document."""
+        return cast("Hit", self).document.rpartition("/")[2]
+
+    @property
+    def knowledge_base_id(self) -> str:
+        """The id of the hit's knowledge base."""
+        return cast("Hit", self).document.removeprefix("knowledgeBases/").partition("/")[0]
 
     @property
     def citation(self) -> str:

@@ -140,8 +140,15 @@ def _read_time(text: str) -> datetime.datetime:
     return whole + datetime.timedelta(microseconds=int(fraction[:6].ljust(6, "0")))
 
 
-def _write_time(time: datetime.datetime) -> str:
-    return time.astimezone(datetime.timezone.utc).isoformat().replace("+00:00", "Z")
+def as_datetime(time: datetime.date) -> datetime.datetime:
+    """Converts a date to its midnight in UTC. A datetime is returned as it is."""
+    if isinstance(time, datetime.datetime):
+        return time
+    return datetime.datetime.combine(time, datetime.time(), datetime.timezone.utc)
+
+
+def _write_time(time: datetime.date) -> str:
+    return as_datetime(time).astimezone(datetime.timezone.utc).isoformat().replace("+00:00", "Z")
 
 
 def _write_duration(duration: datetime.timedelta) -> str:

@@ -15,13 +15,13 @@ from numbers import Integral
 from pathlib import Path
 from typing import IO, Union
 
-from ._message import MAX_SAFE_INTEGER
+from ._message import MAX_SAFE_INTEGER, as_datetime
 from .v1 import Document, DocumentSpec, MetadataValue
 
 Source = Union[str, "os.PathLike[str]", bytes]
 """A file path, a folder path, an http(s) URL, or the content of a document."""
 
-Metadata = Mapping[str, Union[str, int, float, Decimal, bool, datetime.datetime]]
+Metadata = Mapping[str, Union[str, int, float, Decimal, bool, datetime.date]]
 """Document metadata, for use in search filters. 64-bit integers keep all their digits."""
 
 PART = 4 << 20
@@ -145,23 +145,25 @@ def stable_id(name: str) -> str:
     return (readable[-80:].strip("-._") or "doc") + "-" + hashlib.sha256(data).hexdigest()[:8]
 
 
-def describe(spec: DocumentSpec, metadata: Metadata, expires: datetime.datetime | datetime.timedelta | None) -> None:
-    """Sets the typed metadata and the expiry of a document spec."""
+def describe(spec: DocumentSpec, metadata: Metadata, expires: datetime.date | datetime.timedelta | None, date: datetime.date | None) -> None:
+    """Sets the typed metadata, the expiry and the date of a document spec."""
     for key, value in metadata.items():
         if isinstance(value, str):
             spec.metadata[key] = value
         elif isinstance(value, bool):
             spec.typed_metadata[key] = MetadataValue(boolean=value)
-        elif isinstance(value, datetime.datetime):
-            spec.typed_metadata[key] = MetadataValue(time=value)
+        elif isinstance(value, datetime.date):
+            spec.typed_metadata[key] = MetadataValue(time=as_datetime(value))
         elif _needs_decimal(value):
             spec.typed_metadata[key] = MetadataValue(decimal=str(value))
         else:
             spec.typed_metadata[key] = MetadataValue(number=float(value))
     if isinstance(expires, datetime.timedelta):
         spec.ttl = expires
-    else:
-        spec.expire_time = expires
+    elif expires:
+        spec.expire_time = as_datetime(expires)
+    if date:
+        spec.document_time = as_datetime(date)
 
 
 def _needs_decimal(value: object) -> bool:

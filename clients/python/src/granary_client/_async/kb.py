@@ -11,6 +11,7 @@ import anyio
 from .. import _protocol as protocol
 from .. import v1
 from .._access import RULE_IGNORED, access_rule
+from .._search import settings
 from .._sources import PART, Added, Item, Metadata, Source, describe, items
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
@@ -37,7 +38,8 @@ class AsyncKnowledgeBase(AsyncAsking):
         wait: bool = False,
         name: str = "",
         metadata: Metadata | None = None,
-        expires: datetime.datetime | datetime.timedelta | None = None,
+        date: datetime.date | None = None,
+        expires: datetime.date | datetime.timedelta | None = None,
         allow: Sequence[str] | None = None,
         deny: Sequence[str] = (),
         access: v1.AccessRule | None = None,
@@ -48,6 +50,7 @@ class AsyncKnowledgeBase(AsyncAsking):
         A document is identified by its file or URL: a changed file creates a new version, and an
         unchanged one is not processed again. Hidden and non-text files in folders are skipped.
         ``name`` sets the display name of a single source. ``at_once`` is the upload concurrency.
+        ``date`` is the documents' own date, for ranking by recency.
         ``allow`` and ``deny`` take principals such as ``user:u17`` and ``group:ops``. Use ``access``
         instead for a named rule or several allow lists.
 
@@ -66,7 +69,7 @@ class AsyncKnowledgeBase(AsyncAsking):
             spec = v1.DocumentSpec(
                 knowledge_base=self.id, document_id=item.id, display_name=item.name[-1024:], origin=item.origin, access=rule
             )
-            describe(spec, metadata or {}, expires)
+            describe(spec, metadata or {}, expires, date)
             try:
                 added[item.source] = await self._add(item, spec)
             except (GranaryError, OSError) as error:
@@ -96,7 +99,8 @@ class AsyncKnowledgeBase(AsyncAsking):
         name: str = "",
         wait: bool = False,
         metadata: Metadata | None = None,
-        expires: datetime.datetime | datetime.timedelta | None = None,
+        date: datetime.date | None = None,
+        expires: datetime.date | datetime.timedelta | None = None,
         allow: Sequence[str] | None = None,
         deny: Sequence[str] = (),
         access: v1.AccessRule | None = None,
@@ -105,7 +109,7 @@ class AsyncKnowledgeBase(AsyncAsking):
         begin = await self._position() if wait else ""
         spec = v1.DocumentSpec(knowledge_base=self.id, document_id=id, display_name=name or id or "text.txt")
         spec.access = access_rule(allow, deny, access)
-        describe(spec, metadata or {}, expires)
+        describe(spec, metadata or {}, expires, date)
         added = await self._add(Item(name=spec.display_name, data=text.encode()), spec)
         if wait:
             for error in (await self._processed({added.source: added}, begin)).values():
@@ -158,6 +162,10 @@ class AsyncKnowledgeBase(AsyncAsking):
         *,
         top_n: int | None = None,
         filter: str = "",
+        max_per_document: int | None = None,
+        recency_weight: float | None = None,
+        page_size: int = 0,
+        page_token: str = "",
         neighbours: int = 0,
         language: str = "",
         min_revision: int = 0,
@@ -173,8 +181,9 @@ class AsyncKnowledgeBase(AsyncAsking):
         each side of a hit. ``as_of_revision`` runs a point-in-time search. ``retrieval`` overrides
         settings such as the mode: hybrid, semantic or keyword search. ``as_user`` and ``as_groups``
         return what that user would get, and need the permission to see all documents.
+        ``recency_weight``, from 0 to 1, favours newer documents. With ``page_size``, pass the response's
+        ``next_page_token`` as ``page_token`` to get the next page.
         """
-        settings = v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **({"top_n": top_n} if top_n else {})})
         return await self._api.search.search(
             v1.SearchRequest(
                 knowledge_base=self.id,
@@ -184,7 +193,9 @@ class AsyncKnowledgeBase(AsyncAsking):
                 language=language,
                 min_revision=min_revision,
                 as_of_revision=as_of_revision,
-                retrieval=settings,
+                retrieval=settings(retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight),
+                page_size=page_size,
+                page_token=page_token,
                 as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
             )
         )

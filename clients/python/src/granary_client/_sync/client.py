@@ -9,13 +9,18 @@ from typing import TYPE_CHECKING
 
 import httpx
 
+from .._search import KnowledgeBases, settings, targets
 from ..errors import AlreadyExists
 from ..v1 import (
     CreateKnowledgeBaseRequest,
     CreateScopedTokenRequest,
     CreateTenantRequest,
     DeleteKnowledgeBaseRequest,
+    EndUser,
     ListKnowledgeBasesRequest,
+    RetrievalConfig,
+    SearchRequest,
+    SearchResponse,
     TokenScope,
 )
 from .connection import Connection
@@ -49,6 +54,42 @@ class Granary:
     def kb(self, id: str) -> KnowledgeBase:
         """Returns a handle to a knowledge base without calling the server."""
         return KnowledgeBase(self.api, id)
+
+    def search(
+        self,
+        kbs: KnowledgeBases,
+        query: str,
+        *,
+        top_n: int | None = None,
+        filter: str = "",
+        max_per_document: int | None = None,
+        recency_weight: float | None = None,
+        page_size: int = 0,
+        page_token: str = "",
+        neighbours: int = 0,
+        language: str = "",
+        retrieval: RetrievalConfig | None = None,
+        as_user: str = "",
+        as_groups: Sequence[str] = (),
+    ) -> SearchResponse:
+        """Searches several knowledge bases as one, with the options of a single knowledge base's ``search``.
+
+        ``kbs`` is ``["handbook", "tickets"]``, or with weights ``{"handbook": 2, "tickets": 1}``. One that
+        fails is named in the response's ``knowledge_bases``.
+        """
+        return self.api.search.search(
+            SearchRequest(
+                knowledge_bases=targets(kbs),
+                query=query,
+                filter=filter,
+                neighbours=neighbours,
+                language=language,
+                retrieval=settings(retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight),
+                page_size=page_size,
+                page_token=page_token,
+                as_user=EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
+            )
+        )
 
     def create_kb(
         self, id: str, *, display_name: str = "", description: str = "", exist_ok: bool = False

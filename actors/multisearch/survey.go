@@ -1,0 +1,136 @@
+package multisearch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/search"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// survey runs the stages that make the members' scores comparable.
+func (r *run) survey(ctx context.Context) {
+	start := time.Now()
+	if r.askAll(ctx, nodev1.SearchStage_SEARCH_STAGE_COUNT); len(r.active()) == 0 {
+		return
+	}
+	r.agreeOnSettings()
+	if r.correctTypos() {
+		r.askAll(ctx, nodev1.SearchStage_SEARCH_STAGE_COUNT)
+	}
+	r.request.Language = cmp.Or(r.request.GetLanguage(), r.language())
+	corpus, embedded := r.sumStatistics(), make(map[string]bool)
+	for _, m := range r.active() {
+		model := m.config().GetEmbedding().GetModel()
+		m.part.Corpus, m.part.Embed, embedded[model] = corpus, !embedded[model], true
+	}
+	r.askAll(ctx, nodev1.SearchStage_SEARCH_STAGE_PROBE)
+	hasPhrase := slices.ContainsFunc(r.active(), func(m *member) bool { return !m.survey().GetNoPhrase() })
+	for _, m := range r.active() {
+		m.part.Charged, m.skipped = m.survey().GetCharged(), hasPhrase && m.survey().GetNoPhrase()
+		if r.embeddings = append(r.embeddings, m.survey().GetEmbeddings()...); !m.skipped {
+			corpus.BestScores = append(corpus.BestScores, m.survey().GetCorpus().GetBestScores()...)
+		}
+	}
+	slices.Sort(corpus.BestScores)
+	slices.Reverse(corpus.BestScores)
+	r.recordStep("statistics", start, fmt.Sprintf("%d knowledge bases, %d models", len(r.active()), len(embedded)))
+}
+
+func (m *member) survey() *nodev1.SearchSurvey { return m.reply.GetSearchSurvey() }
+
+func (m *member) config() *granaryv1.Config { return m.reply.GetSearch().GetApplied().GetConfig() }
+
+func (r *run) recordStep(name string, start time.Time, detail string) {
+	r.steps = append(r.steps, &granaryv1.ExplainStep{Name: name, Took: durationpb.New(time.Since(start)), Detail: detail})
+}
+
+// agreeOnSettings gives all members the first one's mode, keyword weight and number of hits. The hits are
+// reranked only if every member allows it, because reranking may send their texts to a service.
+func (r *run) agreeOnSettings() {
+	members, shared := r.active(), r.request.GetRetrieval()
+	r.applied = members[0].reply.GetSearch().GetApplied()
+	first := r.applied.GetConfig().GetRetrieval()
+	if r.applied.GetSources()["retrieval.keyword_weight"] != granaryv1.ConfigLayer_CONFIG_LAYER_BUILT_IN {
+		shared.KeywordWeight = first.KeywordWeight
+	}
+	r.size = cmp.Or(r.size, int(first.GetTopN()))
+	r.reranks = r.Reranker != nil && !slices.ContainsFunc(members, func(m *member) bool { return !m.config().GetRetrieval().GetRerank() })
+	depth := int(first.GetTopN())
+	if r.reranks {
+		reranked, _ := retrieval.RerankBlend(r.Reranker, r.size)
+		depth = max(depth, reranked)
+	}
+	shared.Mode, shared.TopN, shared.Rerank = first.Mode, new(int32(min(depth, maxHits))), new(false)
+}
+
+// correctTypos corrects the words that no member knows, and reports whether there were any.
+func (r *run) correctTypos() bool {
+	members, replacements := r.active(), make(map[string]string)
+	for word := range members[0].survey().GetUnknownWords() {
+		var proposals []string
+		for _, m := range members {
+			if proposal, unknown := m.survey().GetUnknownWords()[word]; unknown {
+				proposals = append(proposals, proposal)
+			}
+		}
+		if len(proposals) == len(members) {
+			replacements[word] = mostFrequent(proposals)
+		}
+	}
+	r.request.Retrieval.TypoTolerance = new(false)
+	corrected := search.Replace(r.request.GetQuery(), replacements)
+	for _, c := range corrected.Corrections {
+		r.corrections = append(r.corrections, &granaryv1.Correction{Original: c.Original, Corrected: c.Corrected})
+	}
+	r.request.Query = cmp.Or(corrected.Text, r.request.GetQuery())
+	return len(r.corrections) > 0
+}
+
+// mostFrequent returns the most frequent word that is not empty.
+func mostFrequent(words []string) (best string) {
+	counts := make(map[string]int)
+	for _, w := range words {
+		if w != "" {
+			if counts[w]++; counts[w] > counts[best] {
+				best = w
+			}
+		}
+	}
+	return best
+}
+
+// language returns the query's language according to the member that knows most of its words.
+func (r *run) language() (language string) {
+	most := -1
+	for _, m := range r.active() {
+		known := 0
+		for _, n := range m.survey().GetCorpus().GetFrequencies() {
+			known += int(min(n, 1))
+		}
+		if m.survey().GetLanguage() != "" && known > most {
+			language, most = m.survey().GetLanguage(), known
+		}
+	}
+	return language
+}
+
+func (r *run) sumStatistics() *nodev1.CorpusStatistics {
+	sum := &nodev1.CorpusStatistics{Frequencies: make(map[string]int64)}
+	for _, m := range r.active() {
+		c := m.survey().GetCorpus()
+		sum.Chunks += c.GetChunks()
+		sum.Length += c.GetLength()
+		for word, n := range c.GetFrequencies() {
+			sum.Frequencies[word] += n
+		}
+	}
+	return sum
+}

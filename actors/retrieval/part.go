@@ -1,0 +1,125 @@
+package retrieval
+
+import (
+	"context"
+	"hash/fnv"
+	"slices"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A search may be one knowledge base's part of a larger one, which package multisearch coordinates.
+
+// Survey answers a stage that precedes the search, instead of [Query.Run]. The response has no hits.
+func (q *Query) Survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.SearchSurvey, error) {
+	if err := q.acquireSlot(ctx); err != nil {
+		return nil, nil, err
+	}
+	defer q.releaseSlot()
+	stage := q.probe
+	if q.part.GetStage() == nodev1.SearchStage_SEARCH_STAGE_COUNT {
+		stage = q.count
+	}
+	out, err := stage(ctx)
+	return &granaryv1.SearchResponse{Revision: q.revision, Applied: wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion)}, out, err
+}
+
+// count reports the statistics, the language and the unknown words of the query as it was typed.
+func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
+	if err := q.correctTypos(ctx); err != nil {
+		return nil, err
+	}
+	out := &nodev1.SearchSurvey{UnknownWords: q.corrected.Unknown}
+	q.corrected = search.Corrected{}
+	q.detectLanguage()
+	c := q.view().Count(q.indexQuery(nil, nil))
+	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies}
+	return out, nil
+}
+
+// probe reports the best keyword scores, and the query's embeddings if they are asked for.
+func (q *Query) probe(ctx context.Context) (*nodev1.SearchSurvey, error) {
+	q.language = q.request.GetLanguage()
+	out := &nodev1.SearchSurvey{Corpus: &nodev1.CorpusStatistics{}}
+	var err error
+	if q.config.Mode != kb.ModeVector {
+		if out.Corpus.BestScores, out.NoPhrase, err = q.view().BestScores(ctx, q.indexQuery(nil, nil)); err != nil {
+			return nil, searchError(err)
+		}
+	}
+	// If embedding is refused or fails, each search tries for itself and reports why.
+	if q.part.GetEmbed() && q.takeVectorOperation(ctx) == nil && q.embeds() {
+		out.Charged = true
+		out.Embeddings, err = q.encodedEmbeddings(ctx)
+	}
+	return out, err
+}
+
+func (q *Query) encodedEmbeddings(ctx context.Context) (out []*nodev1.QueryEmbedding, err error) {
+	add := func(model string, vectors []pipeline.QueryVector) {
+		encoded, _ := writeVectors(vectors) // never fails
+		out = append(out, &nodev1.QueryEmbedding{Model: model, Vectors: encoded})
+	}
+	vectors, err := q.embedQuery(ctx)
+	if len(vectors) > 0 {
+		add(q.model.Name(), vectors)
+	}
+	if len(q.local.Interim) > 0 {
+		add(q.model.Interim.Name(), q.local.Interim)
+	}
+	if v := q.embedForRescoring(ctx); v != nil {
+		add(q.model.Rescorer.Model(), []pipeline.QueryVector{{Space: pipeline.SpaceRescoring, Vector: v}})
+	}
+	return out, err
+}
+
+// addPart adds the shared statistics and the limits of a later page to an index query.
+func (q *Query) addPart(sq *search.Query) {
+	if c := q.part.GetCorpus(); c != nil {
+		sq.Corpus = &search.Corpus{Chunks: c.GetChunks(), Length: c.GetLength(), Frequencies: c.GetFrequencies(), BestScores: c.GetBestScores()}
+	}
+	sq.TopN += len(q.part.GetSeen())
+	if revision := q.part.GetRevision(); revision != 0 && revision < q.revision && q.overlay == nil {
+		sq.Exclude = func(id string) bool {
+			// Before the oldest revision, a change of a document cannot be told from its first indexing.
+			d := q.document(id)
+			return d == nil || d.CreatedSeq > revision || d.AsOf(max(revision, q.oldestRevision)) == nil
+		}
+	}
+}
+
+// ordinalBits is the part of a [HitKey] that holds the chunk.
+const ordinalBits = 20
+
+// HitKey identifies a hit in a page token, by the resource name of its document and its chunk.
+func HitKey(document string, ordinal int) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(document)) // never fails
+	return h.Sum64()<<ordinalBits | uint64(ordinal)&(1<<ordinalBits-1)
+}
+
+// dropSeen removes the hits of earlier pages, and those whose documents reached their limit there.
+func (q *Query) dropSeen(hits []search.Hit) []search.Hit {
+	if len(q.part.GetSeen()) == 0 {
+		return hits
+	}
+	seen, perDocument := make(map[uint64]bool), make(map[uint64]int)
+	for _, key := range q.part.GetSeen() {
+		seen[key] = true
+		perDocument[key>>ordinalBits]++
+	}
+	hits = slices.DeleteFunc(hits, func(h search.Hit) bool {
+		key := HitKey(wire.DocumentName(q.kbID, h.DocumentID), h.Ordinal)
+		if seen[key] {
+			return true
+		}
+		perDocument[key>>ordinalBits]++
+		return q.config.MaxPerDocument > 0 && perDocument[key>>ordinalBits] > q.config.MaxPerDocument
+	})
+	return hits[:min(len(hits), q.searchDepth())]
+}

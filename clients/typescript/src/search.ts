@@ -1,0 +1,62 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Granary } from "./client.js";
+import { serializable } from "./json.js";
+import { type SearchRequestSchema, type SearchResponse, SearchService, type Hit as WireHit } from "./v1.js";
+
+/** A search result: a chunk that matches the query. */
+export type Hit = WireHit & {
+  /** A human-readable source reference, such as "keys.md › Signing keys › Rotation, page 3". */
+  citation: string;
+};
+
+/** A search response. Iterate over it to get the hits, best first. */
+export type Answer = Omit<SearchResponse, "hits"> & Iterable<Hit> & { hits: Hit[] };
+
+/** The other fields of a SearchRequest, and shortcuts for its retrieval settings. */
+export type SearchOptions = Omit<
+  MessageInitShape<typeof SearchRequestSchema>,
+  "$typeName" | "knowledgeBase" | "knowledgeBases" | "query"
+> & {
+  /** The maximum number of hits. Default: the knowledge base's setting, normally 10. */
+  topN?: number;
+  /** The maximum number of hits from one document. */
+  maxPerDocument?: number;
+  /** The recency boost, from 0 to 1: the share of a score that decays with the document's age. */
+  recencyWeight?: number;
+};
+
+/** Up to 16 knowledge bases: their ids, or an object that maps ids to weights. */
+export type KnowledgeBases = string[] | Record<string, number>;
+
+/** Returns the fields of a request that name one or several knowledge bases. */
+export function targetsOf(kbs: string | KnowledgeBases) {
+  if (typeof kbs === "string") {
+    return { knowledgeBase: kbs };
+  }
+  const weighted = Array.isArray(kbs) ? kbs.map((id) => [id, 1] as const) : Object.entries(kbs);
+  return { knowledgeBases: weighted.map(([knowledgeBase, weight]) => ({ knowledgeBase, weight })) };
+}
+
+export async function search(
+  granary: Granary,
+  kbs: string | KnowledgeBases,
+  query: string,
+  options: SearchOptions,
+): Promise<Answer> {
+  const { topN, maxPerDocument, recencyWeight, retrieval, ...rest } = options;
+  const shortcuts = Object.entries({ topN, maxPerDocument, recencyWeight }).filter(([, value]) => value !== undefined);
+  const answer = await granary.service(SearchService).search({
+    ...rest,
+    ...targetsOf(kbs),
+    query,
+    retrieval: { ...retrieval, ...Object.fromEntries(shortcuts) } as NonNullable<typeof retrieval>,
+  });
+  const hits = answer.hits.map((hit) => ({ ...hit, citation: citationOf(hit) }));
+  return serializable({ ...answer, hits, [Symbol.iterator]: () => hits[Symbol.iterator]() });
+}
+
+export function citationOf(hit: WireHit): string {
+  const name = hit.displayName || hit.title || hit.document.slice(hit.document.lastIndexOf("/") + 1);
+  const place = [name, ...hit.headings].join(" › ");
+  return hit.page ? `${place}, page ${hit.page}` : place;
+}

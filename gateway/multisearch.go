@@ -1,0 +1,119 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// MultiSearcher runs paged searches and those in several knowledge bases.
+type MultiSearcher interface {
+	// Search calls ask, concurrently, for each knowledge base that it needs.
+	Search(ctx context.Context, req *v1.SearchRequest,
+		ask func(ctx context.Context, id string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error)) (*v1.SearchResponse, error)
+}
+
+// normalizeTargets completes the names of a search's knowledge bases, and returns the id of the first.
+func normalizeTargets(req *v1.SearchRequest) (first string, err error) {
+	switch {
+	case len(req.GetKnowledgeBases()) == 0:
+		first, req.KnowledgeBase, err = parseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+		return first, err
+	case req.GetKnowledgeBase() != "":
+		return "", invalid(kb.ReasonRequestInvalid, "knowledge_bases", "Set either knowledge_base or knowledge_bases, not both.")
+	case req.GetMinRevision() != 0 || req.GetAsOfRevision() != 0 || req.GetGeneration() != 0:
+		return "", invalid(kb.ReasonRequestInvalid, "knowledge_bases",
+			"min_revision, as_of_revision and generation apply to one knowledge base. With several, set min_revision on each of them.")
+	}
+	var ids []string
+	for i, t := range req.GetKnowledgeBases() {
+		field := fmt.Sprintf("knowledge_bases[%d].knowledge_base", i)
+		id, full, err := parseKnowledgeBase(field, t.GetKnowledgeBase())
+		if err != nil {
+			return "", err
+		}
+		if slices.Contains(ids, id) {
+			return "", invalid(kb.ReasonRequestInvalid, field, "The knowledge base %q is listed twice.", id)
+		}
+		ids, t.KnowledgeBase = append(ids, id), full
+	}
+	return ids[0], nil
+}
+
+// usesNewRanking reports whether a search has settings that a node of the previous release would ignore.
+func usesNewRanking(req *v1.SearchRequest) bool {
+	return req.GetRetrieval().GetMaxPerDocument() > 0 || req.GetRetrieval().GetRecencyWeight() > 0
+}
+
+// searchMany hands a search to the [MultiSearcher].
+func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	if s.cfg.MultiSearcher == nil {
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server cannot page a search, or search several knowledge bases.")
+	}
+	if err := s.readmit(ctx); err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	shared, original := callOf(ctx), *callOf(ctx)
+	return s.cfg.MultiSearcher.Search(ctx, req, func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+		own := original // a call is not safe for concurrent use
+		ctx = context.WithValue(ctx, callKey{}, &own)
+		reply, err := s.askKnowledgeBase(ctx, id, msg, "")
+		if err == nil && reply.GetSearch() == nil {
+			err = errReply
+		}
+		if err != nil {
+			if e := s.classify(ctx, connect.Spec{Procedure: granaryv1connect.SearchServiceSearchProcedure}, err); e != nil {
+				return nil, e
+			}
+			return nil, err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if own.bypass != "" {
+			shared.bypass = own.bypass
+		}
+		return reply, nil
+	})
+}
+
+// targetsOf returns the knowledge bases of a request that names several, for the audit log.
+func targetsOf(msg any) (names []string) {
+	m, ok := msg.(interface{ GetKnowledgeBases() []*v1.SearchTarget })
+	if !ok || len(m.GetKnowledgeBases()) > maxSearchTargets {
+		return nil
+	}
+	for _, t := range m.GetKnowledgeBases() {
+		if id := strings.TrimPrefix(t.GetKnowledgeBase(), knowledgeBasesPrefix); validKnowledgeBase(id) {
+			names = append(names, knowledgeBasesPrefix+id)
+		}
+	}
+	return names
+}
+
+// maxSearchTargets is the limit of SearchRequest.knowledge_bases.
+const maxSearchTargets = 16
+
+// recordEach writes an audit record for each resource. They are written concurrently, to share one disk sync.
+func (g *Gateway) recordEach(a journal.Access, resources []string) error {
+	var all sync.WaitGroup
+	errs := make([]error, len(resources))
+	for i, resource := range resources {
+		record := a
+		record.Resource = resource
+		all.Go(func() { errs[i] = g.cfg.Audit.Record(record) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}

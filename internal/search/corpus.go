@@ -1,0 +1,102 @@
+package search
+
+import (
+	"context"
+	"slices"
+)
+
+// Corpus holds the statistics that scores depend on. Indexes that are searched with the sum of their
+// statistics score a chunk as one index of all their documents would.
+type Corpus struct {
+	Chunks      int64
+	Length      uint64           // of all chunks, in terms
+	Frequencies map[string]int64 // chunks that match each query word
+	BestScores  []float64        // BM25 of the best documents, highest first; they decide the keyword weight
+}
+
+// Count returns the view's statistics for the words of q, without BestScores.
+func (v *View) Count(q Query) Corpus {
+	r := searchRun{view: v, query: q}
+	out := Corpus{Chunks: int64(v.population()), Length: v.total, Frequencies: make(map[string]int64)}
+	for _, t := range r.expand(r.analyze()) {
+		out.Frequencies[t.word] = int64(t.df)
+	}
+	return out
+}
+
+// BestScores returns the view's [Corpus.BestScores] for q, and whether no chunk has its quoted phrases.
+// Its errors are those of [View.Search].
+func (v *View) BestScores(ctx context.Context, q Query) (best []float64, noPhrase bool, err error) {
+	q.Mode, q.Vectors = ModeHybrid, nil
+	if q, err = q.complete(); err != nil {
+		return nil, false, err
+	}
+	r := searchRun{view: v, query: q, probing: true}
+	err = r.execute(ctx)
+	return r.best, r.result.Plan.NoPhrase, err
+}
+
+// useCorpus replaces the view's frequencies of the query words with those of [Query.Corpus].
+func (r *searchRun) useCorpus(terms []wordTerm) []wordTerm {
+	c := r.query.Corpus
+	if c == nil {
+		return terms
+	}
+	for i := range terms {
+		t := &terms[i]
+		t.df = max(t.df, int(c.Frequencies[t.word]))
+		t.idf = idf(t.df, max(t.df, int(c.Chunks)))
+	}
+	return terms
+}
+
+// averageLength returns the mean length of a chunk, in terms.
+func (r *searchRun) averageLength() float64 {
+	if c := r.query.Corpus; c != nil && c.Length > 0 && c.Chunks > 0 {
+		return float64(c.Length) / float64(c.Chunks)
+	}
+	if r.view.total == 0 {
+		return 1
+	}
+	return float64(r.view.total) / float64(r.view.population())
+}
+
+// sharedBestScores returns the best scores of [Query.Corpus], if it has any.
+func (r *searchRun) sharedBestScores() (best [5]float64, ok bool) {
+	if c := r.query.Corpus; c != nil {
+		return best, copy(best[:], c.BestScores) > 0
+	}
+	return best, false
+}
+
+// excludeDocuments removes the documents that [Query.Exclude] names from the allowed chunks.
+func (r *searchRun) excludeDocuments() {
+	if r.query.Exclude == nil {
+		return
+	}
+	for i := range r.view.segs {
+		s := r.view.segs[i].seg
+		r.allowed[i] = r.copyOfAllowed(i)
+		before := r.allowed[i].count()
+		for doc := range s.docs {
+			if r.query.Exclude(s.docs[doc].id) {
+				clearChunks(r.allowed[i], s.docStart[doc], s.docStart[doc+1])
+			}
+		}
+		r.result.Plan.Allowed -= before - r.allowed[i].count()
+	}
+}
+
+// copyOfAllowed returns the allowed chunks of a segment in a bitmap that may be modified.
+func (r *searchRun) copyOfAllowed(segment int) bitmap {
+	if r.allowed[segment] == nil {
+		return bitmap(nil).without(r.view.segs[segment].seg.Chunks())
+	}
+	return slices.Clone(r.allowed[segment])
+}
+
+func clearChunks(b bitmap, from, to uint32) {
+	for c := from; c < to; c++ {
+		b[c>>6] &^= 1 << (c & 63)
+	}
+}
