@@ -3,7 +3,7 @@ import json
 import socket
 import tempfile
 import unittest
-from datetime import datetime, timedelta, timezone
+from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 
@@ -68,6 +68,17 @@ class Client(unittest.TestCase):
         self.assertEqual(v1.MetadataValue(number=2**63 - 1).to_json(), {"number": 2**63 - 1})
         with self.assertRaisesRegex(errors.InvalidArgument, "cannot be stored exactly"):
             kb.add_text("contract", metadata={"owner": 2**64 + 1})
+
+    def test_several_knowledge_bases_dates_and_pages_l5(self) -> None:
+        day, midnight = date(2024, 3, 14), datetime(2024, 3, 14, tzinfo=timezone.utc)
+        for id in ("left", "right"):
+            added = self.granary.create_kb(id).add_text("The pump leaks.", id="pump", date=day, metadata={"due": day}, wait=True)
+            self.assertEqual((added.document.id, added.document.document_time), ("pump", midnight))
+        kbs = {"left": 1, "right": 2}
+        first = self.granary.search(kbs, "pump", page_size=1, recency_weight=0.5)
+        second = self.granary.search(kbs, "pump", page_size=1, page_token=first.next_page_token)
+        self.assertEqual([hit.knowledge_base_id for hit in [*first, *second]], ["right", "left"])
+        self.assertEqual((first[0].typed_metadata["due"].time, second.next_page_token), (midnight, ""))
 
     def test_an_access_rule_hides_a_document(self) -> None:
         kb = self.granary.create_kb("rules")

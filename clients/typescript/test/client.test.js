@@ -98,6 +98,24 @@ test("C5: a bigint keeps its digits", async () => {
   }
 });
 
+test("L5: several knowledge bases are searched in pages, and hits are JSON", async () => {
+  const date = new Date("2024-03-14T00:00:00Z");
+  for (const id of ["js-left", "js-right"]) {
+    const added = await (await granary.createKb(id)).add(new Blob(["The pump leaks."]), { id, date, wait: true });
+    assert.equal(JSON.parse(JSON.stringify(added))[0].document.version, 1);
+  }
+  const kbs = { "js-left": 1, "js-right": 2, "js-missing": 1 };
+  const first = await granary.search(kbs, "pump", { pageSize: 1, recencyWeight: 0.5 });
+  const second = await granary.search(kbs, "pump", { pageSize: 1, pageToken: first.nextPageToken });
+  const hits = JSON.parse(JSON.stringify([...first, ...second]));
+  assert.deepEqual(
+    hits.map((hit) => [hit.citation, hit.version, hit.documentTime]),
+    ["js-right", "js-left"].map((name) => [name, 1, date.toISOString()]),
+  );
+  assert.ok(hits[0].parts.recency < 1);
+  assert.equal(JSON.parse(JSON.stringify(first)).knowledgeBases[2].errorReason, "KNOWLEDGE_BASE_NOT_FOUND");
+});
+
 test("errors say what went wrong", async () => {
   await assert.rejects(granary.kb("nope").search("x"), (error) => {
     assert.ok(error instanceof NotFound && !(error instanceof InvalidArgument));

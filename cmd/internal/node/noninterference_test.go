@@ -217,6 +217,8 @@ func searchVariants(w *world) (out []*granaryv1.SearchRequest) {
 	}
 	return append(out, &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord, AsOfRevision: w.revision},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", Filter: `document = "doc1" OR metadata.name : "*bar*"`},
+		&granaryv1.SearchRequest{KnowledgeBases: searchTargets(w.kb, "missing"), Query: "road map " + misspelled},
+		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "latest budget " + secretWord, PageSize: 100, Retrieval: &granaryv1.RetrievalConfig{MaxPerDocument: proto.Int32(1)}},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", AsUser: &granaryv1.EndUser{User: "bob"}})
 }
 

@@ -47,6 +47,16 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
   await expect(page).toHaveURL(/documents\/canteen.md\?version=1&chunk=0&from=\d+&to=\d+/);
 });
 
+test("L5: several knowledge bases are searched with a recency boost, page by page", async ({ page, admin, open }) => {
+  await admin.kb("tickets", { "soup-2024.md": "The soup was cold." });
+  await open("/kbs/handbook/search?q=soup&mode=keyword&also=tickets:0.1&recency=0.2&pagesize=2");
+  await expect(page.getByRole("article")).toHaveCount(2);
+  await page.getByRole("button", { name: "More results" }).click();
+  const last = page.getByRole("article", { name: "Hit 3" });
+  await expect(last).toContainText(/recency ×0\.\d+ · weight ×0\.10 · dated 2024-01-01.*tickets/);
+  await expect(page.getByRole("button", { name: "More results" })).toBeHidden();
+});
+
 test("N3: a search as of a revision does not find what came later", async ({ page, open }) => {
   await open("/kbs/handbook/ask?q=soup"); // the address of earlier releases
   await expect(page.getByRole("article")).toHaveCount(3);

@@ -10,6 +10,7 @@ import { asCurl, asMcp, asPython } from "./copies";
 import { AnswerFeedback, HitFeedback } from "./Feedback";
 import { HitList } from "./HitList";
 import { Making } from "./Making";
+import { MoreHits } from "./MoreHits";
 import type { Side } from "./settings";
 
 interface Props {
@@ -59,15 +60,20 @@ export function Answer({ side, request, found, other }: Props): ReactNode {
       {found.hits.length === 0 && (
         <Empty title="No results">Try a different query or search mode, or remove the filter.</Empty>
       )}
-      <HitList
-        hits={found.hits}
-        below={(hit) => (
-          <Group gap="xs">
-            {elsewhere(hit)}
-            <HitFeedback request={request} hit={hit} />
-          </Group>
+      <MoreHits request={request} first={found}>
+        {(hits) => (
+          <HitList
+            hits={hits}
+            below={(hit) => (
+              <Group gap="xs">
+                {found.knowledgeBases.length > 1 && <Badge color="gray">{hit.document.split("/")[1]}</Badge>}
+                {elsewhere(hit)}
+                <HitFeedback request={request} hit={hit} />
+              </Group>
+            )}
+          />
         )}
-      />
+      </MoreHits>
       <AnswerFeedback request={request} />
     </Stack>
   );

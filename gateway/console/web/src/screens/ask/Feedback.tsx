@@ -4,6 +4,7 @@ import { FeedbackKind, type FeedbackSchema, type Hit, type SearchRequest, Search
 import { type ReactNode, useState } from "react";
 import { useChange } from "../../api/calls";
 import { Problem } from "../../ui/Loaded";
+import { firstOf } from "./settings";
 
 type Said = MessageInitShape<typeof FeedbackSchema>;
 
@@ -11,7 +12,7 @@ export function HitFeedback({ request, hit }: { request: SearchRequest; hit: Hit
   const about = { query: request.query, document: hit.document, chunk: hit.chunk };
   return (
     <Choices
-      kb={request.knowledgeBase}
+      kb={hit.document.split("/")[1] ?? ""}
       choices={[
         ["Relevant", { ...about, kind: FeedbackKind.RIGHT }],
         ["Not relevant", { ...about, kind: FeedbackKind.WRONG }],
@@ -40,7 +41,7 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
           onChange={(event) => setComment(event.target.value)}
         />
         <Choices
-          kb={request.knowledgeBase}
+          kb={firstOf(request)}
           choices={[...ratings, ["Missing", { ...about, kind: FeedbackKind.MISSING }]]}
         />
       </Group>

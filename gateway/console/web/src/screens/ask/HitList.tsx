@@ -1,3 +1,4 @@
+import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { Anchor, Group, Paper, Stack, Text } from "@mantine/core";
 import type { Hit } from "@v1/search_pb";
 import type { ReactNode } from "react";
@@ -33,6 +34,9 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
             <Text size="xs" c="dimmed">
               <b>Score {hit.score.toFixed(3)}</b> · keyword {hit.parts?.keyword.toFixed(2)} (BM25{" "}
               {hit.parts?.bm25.toFixed(1)}){hit.parts?.hasVector && ` · semantic ${hit.parts.vector.toFixed(2)}`}
+              {hit.parts?.recency !== undefined && ` · recency ×${hit.parts.recency.toFixed(2)}`}
+              {hit.parts?.weight !== undefined && ` · weight ×${hit.parts.weight.toFixed(2)}`}
+              {hit.documentTime && ` · dated ${timestampDate(hit.documentTime).toISOString().slice(0, 10)}`}
             </Text>
             {below?.(hit)}
           </Group>

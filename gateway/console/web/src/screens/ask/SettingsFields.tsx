@@ -1,6 +1,7 @@
 import { Fieldset, Group, NativeSelect, TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
 import type { Changes } from "../../ui/address";
+import { ScopeFields } from "./ScopeFields";
 import type { Side } from "./settings";
 
 interface Props {
@@ -58,6 +59,7 @@ export function SettingsFields({ side, named, values, onType, onChoose }: Props)
           flex="6 1 300px"
         />
       </Group>
+      <ScopeFields field={field} />
     </Fieldset>
   );
 }

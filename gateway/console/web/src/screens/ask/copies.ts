@@ -17,38 +17,51 @@ export function asCurl(request: SearchRequest): string {
   return curl("/granary.v1.SearchService/Search", toJsonString(SearchRequestSchema, request));
 }
 
-export function asPython({ knowledgeBase, query, filter, retrieval, asOfRevision }: SearchRequest): string {
+export function asPython(request: SearchRequest): string {
+  const { knowledgeBase, knowledgeBases, query, filter, retrieval, asOfRevision, pageSize } = request;
   const quoted = JSON.stringify; // a string of JSON is one of Python
   const list = (...parts: unknown[]): string => parts.filter(Boolean).join(", ");
-  const { mode, fusion, topN, keywordWeight } = retrieval ?? {};
+  const { mode, fusion, topN, keywordWeight, maxPerDocument, recencyWeight, recencyHalfLifeDays } = retrieval ?? {};
   const settings = list(
     mode && `mode=v1.SearchMode.${SearchMode[mode]}`,
     fusion && `fusion=v1.Fusion.${Fusion[fusion]}`,
     topN && `top_n=${topN}`,
     keywordWeight !== undefined && `keyword_weight=${keywordWeight}`,
+    maxPerDocument !== undefined && `max_per_document=${maxPerDocument}`,
+    recencyWeight !== undefined && `recency_weight=${recencyWeight}`,
+    recencyHalfLifeDays && `recency_half_life_days=${recencyHalfLifeDays}`,
   );
+  const several = list(...knowledgeBases.map((one) => `${quoted(one.knowledgeBase)}: ${one.weight ?? 1}`));
+  const [handle, of] = several ? ["granary", ""] : ["kb", `.kb(${quoted(knowledgeBase)})`];
   const call = list(
+    several && `{${several}}`,
     quoted(query),
     filter && `filter=${quoted(filter)}`,
     asOfRevision && `as_of_revision=${asOfRevision}`,
+    pageSize && `page_size=${pageSize}`,
     settings && `retrieval=v1.RetrievalConfig(${settings})`,
   );
   return `from granary_client import ${list("Granary", settings && "v1")}
 
-kb = Granary(${quoted(serverUrl)}).kb(${quoted(knowledgeBase)})  # with $GRANARY_TOKEN
-for hit in kb.search(${call}):
+${handle} = Granary(${quoted(serverUrl)})${of}  # with $GRANARY_TOKEN
+for hit in ${handle}.search(${call}):
     print(hit.citation, hit.text, sep="\\n")`;
 }
 
-export function asMcp({ knowledgeBase, query, filter, retrieval, asOfRevision }: SearchRequest): string {
-  const params = { name: "query", arguments: { query, filter: filter || undefined, top_n: retrieval?.topN } };
+export function asMcp(request: SearchRequest): string {
+  const { knowledgeBase, query, filter, retrieval, asOfRevision } = request;
+  const several = request.knowledgeBases.map((one) => one.knowledgeBase).join() || undefined;
+  const params = { name: "query", arguments: { query, knowledge_base: several, filter: filter || undefined, top_n: retrieval?.topN } };
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params });
   const lost = (retrieval?.mode ?? retrieval?.fusion ?? retrieval?.keywordWeight) !== undefined;
   const note = lost ? "# MCP uses the knowledge base's own search mode, fusion and keyword weight.\n" : "";
+  const ranked = several || (retrieval?.maxPerDocument ?? retrieval?.recencyWeight) !== undefined;
+  const plain = ranked ? "# MCP has no weights, and uses the knowledge base's own recency boost and hits per document.\n" : "";
   const past = asOfRevision ? "# MCP always searches the latest revision.\n" : "";
   return (
     past +
     note +
+    plain +
     curl(`/mcp/${knowledgeBase}`, body, "Content-Type: application/json", "Accept: application/json, text/event-stream")
   );
 }

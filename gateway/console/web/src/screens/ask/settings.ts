@@ -22,14 +22,30 @@ export function requestOf(kb: string, address: URLSearchParams, side: Side): Sea
     fusion: fusions[text("fusion")],
     topN: number("hits", /^\d{1,9}$/),
     keywordWeight: number("weight", /^\d*\.?\d+$/),
+    maxPerDocument: number("each", /^\d{1,9}$/),
+    recencyWeight: number("recency", /^\d*\.?\d+$/),
+    recencyHalfLifeDays: number("halflife", /^\d{1,9}$/),
   };
+  const others = text("also").match(/[^\s,]+/g) ?? [];
   const revision = Number(text("revision"));
   return create(SearchRequestSchema, {
-    knowledgeBase: kb,
+    ...(others.length > 0 ? { knowledgeBases: [kb, ...others].map(targetOf) } : { knowledgeBase: kb }),
+    pageSize: number("pagesize", /^\d{1,9}$/),
     query: address.get("q") ?? "",
     filter: text("filter"),
     asUser: text("user") ? { user: text("user") } : undefined,
     asOfRevision: Number.isSafeInteger(revision) ? BigInt(revision) : undefined,
     retrieval: Object.values(retrieval).some((value) => value !== undefined) ? retrieval : undefined,
   });
+}
+
+/** Reads "tickets" or "tickets:0.5". The server rejects what is not a weight. */
+function targetOf(entry: string): { knowledgeBase?: string; weight?: number } {
+  const [knowledgeBase, weight] = entry.split(":");
+  return { knowledgeBase, weight: weight === undefined ? undefined : Number(weight) };
+}
+
+/** The knowledge base of the screen, which is the first of a search in several. */
+export function firstOf(request: SearchRequest): string {
+  return request.knowledgeBases[0]?.knowledgeBase ?? request.knowledgeBase;
 }
