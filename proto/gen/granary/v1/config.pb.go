@@ -409,7 +409,20 @@ type RetrievalConfig struct {
 	// Synonym rules for keyword matching, separated by newlines or semicolons. "pto, paid time off"
 	// makes terms equivalent, and "k8s => kubernetes" expands in one direction. The value replaces
 	// that of lower layers, and the empty string means no synonyms.
-	Synonyms      *string `protobuf:"bytes,10,opt,name=synonyms,proto3,oneof" json:"synonyms,omitempty"`
+	Synonyms *string `protobuf:"bytes,10,opt,name=synonyms,proto3,oneof" json:"synonyms,omitempty"`
+	// Maximum number of hits from one document. Default: 0, which means no limit.
+	MaxPerDocument *int32 `protobuf:"varint,110,opt,name=max_per_document,json=maxPerDocument,proto3,oneof" json:"max_per_document,omitempty"`
+	// Recency boost, from 0 to 1: the share of a score that decays with the document's age. Default:
+	// 0, which turns it off.
+	RecencyWeight *float64 `protobuf:"fixed64,111,opt,name=recency_weight,json=recencyWeight,proto3,oneof" json:"recency_weight,omitempty"`
+	// The age, in days, at which half of that share is lost. Default: 365.
+	RecencyHalfLifeDays *int32 `protobuf:"varint,112,opt,name=recency_half_life_days,json=recencyHalfLifeDays,proto3,oneof" json:"recency_half_life_days,omitempty"`
+	// The metadata key that holds a document's date. Documents without a date under this key use
+	// Document.document_time. Default: none.
+	DateKey *string `protobuf:"bytes,113,opt,name=date_key,json=dateKey,proto3,oneof" json:"date_key,omitempty"`
+	// Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
+	// date. Default: true.
+	PreferLatest  *bool `protobuf:"varint,114,opt,name=prefer_latest,json=preferLatest,proto3,oneof" json:"prefer_latest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -514,6 +527,41 @@ func (x *RetrievalConfig) GetSynonyms() string {
 	return ""
 }
 
+func (x *RetrievalConfig) GetMaxPerDocument() int32 {
+	if x != nil && x.MaxPerDocument != nil {
+		return *x.MaxPerDocument
+	}
+	return 0
+}
+
+func (x *RetrievalConfig) GetRecencyWeight() float64 {
+	if x != nil && x.RecencyWeight != nil {
+		return *x.RecencyWeight
+	}
+	return 0
+}
+
+func (x *RetrievalConfig) GetRecencyHalfLifeDays() int32 {
+	if x != nil && x.RecencyHalfLifeDays != nil {
+		return *x.RecencyHalfLifeDays
+	}
+	return 0
+}
+
+func (x *RetrievalConfig) GetDateKey() string {
+	if x != nil && x.DateKey != nil {
+		return *x.DateKey
+	}
+	return ""
+}
+
+func (x *RetrievalConfig) GetPreferLatest() bool {
+	if x != nil && x.PreferLatest != nil {
+		return *x.PreferLatest
+	}
+	return false
+}
+
 // A resolved configuration: the value of every setting and the layer it comes from.
 type EffectiveConfig struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -615,7 +663,7 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0f_overlap_tokens\"b\n" +
 	"\x0fEmbeddingConfig\x12E\n" +
 	"\x05model\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18\x80\x012\x1e^[A-Za-z0-9][A-Za-z0-9._:/-]*$H\x00R\x05model\x88\x01\x01B\b\n" +
-	"\x06_model\"\x99\x05\n" +
+	"\x06_model\"\x94\b\n" +
 	"\x0fRetrievalConfig\x12;\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x16.granary.v1.SearchModeB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x04mode\x88\x01\x01\x12#\n" +
@@ -633,7 +681,13 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\tdiversity\x18\b \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00\xf0?)\x00\x00\x00\x00\x00\x00\x00\x00H\aR\tdiversity\x88\x01\x01\x12*\n" +
 	"\x0etypo_tolerance\x18\t \x01(\bH\bR\rtypoTolerance\x88\x01\x01\x12*\n" +
 	"\bsynonyms\x18\n" +
-	" \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x02H\tR\bsynonyms\x88\x01\x01B\a\n" +
+	" \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x02H\tR\bsynonyms\x88\x01\x01\x128\n" +
+	"\x10max_per_document\x18n \x01(\x05B\t\xbaH\x06\x1a\x04\x18d(\x00H\n" +
+	"R\x0emaxPerDocument\x88\x01\x01\x12C\n" +
+	"\x0erecency_weight\x18o \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00\xf0?)\x00\x00\x00\x00\x00\x00\x00\x00H\vR\rrecencyWeight\x88\x01\x01\x12E\n" +
+	"\x16recency_half_life_days\x18p \x01(\x05B\v\xbaH\b\x1a\x06\x18\x94\x9d\x02(\x01H\fR\x13recencyHalfLifeDays\x88\x01\x01\x12'\n" +
+	"\bdate_key\x18q \x01(\tB\a\xbaH\x04r\x02\x18@H\rR\adateKey\x88\x01\x01\x12(\n" +
+	"\rprefer_latest\x18r \x01(\bH\x0eR\fpreferLatest\x88\x01\x01B\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_top_nB\x11\n" +
 	"\x0f_keyword_weightB\t\n" +
@@ -645,7 +699,12 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\n" +
 	"_diversityB\x11\n" +
 	"\x0f_typo_toleranceB\v\n" +
-	"\t_synonyms\"\xa4\x02\n" +
+	"\t_synonymsB\x13\n" +
+	"\x11_max_per_documentB\x11\n" +
+	"\x0f_recency_weightB\x19\n" +
+	"\x17_recency_half_life_daysB\v\n" +
+	"\t_date_keyB\x10\n" +
+	"\x0e_prefer_latest\"\xa4\x02\n" +
 	"\x0fEffectiveConfig\x12*\n" +
 	"\x06config\x18\x01 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12B\n" +
 	"\asources\x18\x02 \x03(\v2(.granary.v1.EffectiveConfig.SourcesEntryR\asources\x12%\n" +

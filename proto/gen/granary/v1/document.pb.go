@@ -503,7 +503,11 @@ type Document struct {
 	Chunking *ChunkingConfig `protobuf:"bytes,37,opt,name=chunking,proto3" json:"chunking,omitempty"`
 	// The document's access rule; responses carry only its id. Unset if everyone who may view the
 	// knowledge base sees the document.
-	Access        *AccessRule `protobuf:"bytes,50,opt,name=access,proto3" json:"access,omitempty"`
+	Access *AccessRule `protobuf:"bytes,50,opt,name=access,proto3" json:"access,omitempty"`
+	// The document's own date, used for ranking by recency. It is the first of: the date that was
+	// set, a date in the display name, the file's properties, a date in the title, and a URL's
+	// Last-Modified header. Unset if there is none.
+	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -776,6 +780,13 @@ func (x *Document) GetAccess() *AccessRule {
 	return nil
 }
 
+func (x *Document) GetDocumentTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DocumentTime
+	}
+	return nil
+}
+
 // The properties of a document to add, apart from its content.
 type DocumentSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -815,7 +826,10 @@ type DocumentSpec struct {
 	Batch string `protobuf:"bytes,13,opt,name=batch,proto3" json:"batch,omitempty"`
 	// Restricts who sees the document. If unset, a new document has no rule, and an existing one
 	// keeps its rule. A document created from a file of the tenant cannot have one.
-	Access        *AccessRule `protobuf:"bytes,50,opt,name=access,proto3" json:"access,omitempty"`
+	Access *AccessRule `protobuf:"bytes,50,opt,name=access,proto3" json:"access,omitempty"`
+	// The document's own date, such as when it was published or last modified at its source. If
+	// unset, identical content keeps the date that was set, and changed content loses it.
+	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -955,6 +969,13 @@ func (x *DocumentSpec) GetBatch() string {
 func (x *DocumentSpec) GetAccess() *AccessRule {
 	if x != nil {
 		return x.Access
+	}
+	return nil
+}
+
+func (x *DocumentSpec) GetDocumentTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DocumentTime
 	}
 	return nil
 }
@@ -2079,7 +2100,8 @@ type UpdateDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The document to update, identified by name. Only the fields in update_mask are applied.
 	Document *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
-	// The fields to update: display_name, metadata, typed_metadata, expire_time, origin and access.
+	// The fields to update: display_name, metadata, typed_metadata, document_time, expire_time,
+	// origin and access.
 	// Either metadata path replaces all metadata; if both are given, typed_metadata takes
 	// precedence for shared keys. A listed field that is unset is cleared.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
@@ -3395,7 +3417,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05stage\x18\x03 \x01(\tR\x05stage\x12\x1c\n" +
 	"\tretryable\x18\x04 \x01(\bR\tretryable\x129\n" +
 	"\n" +
-	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\x94\f\n" +
+	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\xd5\f\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x18\n" +
@@ -3440,13 +3462,14 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05batch\x18# \x01(\tR\x05batch\x12\x12\n" +
 	"\x04file\x18$ \x01(\tR\x04file\x126\n" +
 	"\bchunking\x18% \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12.\n" +
-	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x1a;\n" +
+	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12?\n" +
+	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
 	"\x12TypedMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xf8\b\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xb9\t\n" +
 	"\fDocumentSpec\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12X\n" +
 	"\vdocument_id\x18\x02 \x01(\tB7\xbaH4r2\x18\x80\x012-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\n" +
@@ -3466,7 +3489,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06origin\x18\v \x01(\tB\x13\xbaH\x10r\x0e\x18\x80 2\t^\\P{Cc}*$R\x06origin\x12o\n" +
 	"\x0etyped_metadata\x18\f \x03(\v2+.granary.v1.DocumentSpec.TypedMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\rtypedMetadata\x12L\n" +
 	"\x05batch\x18\r \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\x12.\n" +
-	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x1a;\n" +
+	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12?\n" +
+	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
@@ -3808,80 +3832,82 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	42, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
 	52, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
 	53, // 11: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	43, // 12: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
-	1,  // 13: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	52, // 14: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	51, // 15: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	54, // 16: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	44, // 17: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	53, // 18: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	6,  // 19: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	5,  // 20: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	10, // 21: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	45, // 22: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	46, // 23: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	52, // 24: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	47, // 25: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	48, // 26: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	6,  // 27: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	5,  // 28: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	5,  // 29: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 30: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	55, // 31: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	5,  // 32: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	49, // 33: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	5,  // 34: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	56, // 35: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	5,  // 36: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 37: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	27, // 38: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	2,  // 39: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	50, // 40: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	5,  // 41: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	52, // 42: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	5,  // 43: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	34, // 44: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	3,  // 45: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	3,  // 46: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	3,  // 47: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	3,  // 48: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	7,  // 49: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	9,  // 50: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	14, // 51: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	16, // 52: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	18, // 53: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	20, // 54: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	22, // 55: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	24, // 56: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	25, // 57: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	28, // 58: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	30, // 59: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	12, // 60: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	32, // 61: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	35, // 62: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	37, // 63: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	39, // 64: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	8,  // 65: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	11, // 66: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	15, // 67: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	17, // 68: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	19, // 69: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	21, // 70: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	23, // 71: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	57, // 72: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	26, // 73: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	29, // 74: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	31, // 75: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	13, // 76: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	33, // 77: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	36, // 78: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	38, // 79: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	40, // 80: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	65, // [65:81] is the sub-list for method output_type
-	49, // [49:65] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	51, // 12: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	43, // 13: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	1,  // 14: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
+	52, // 15: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	51, // 16: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	54, // 17: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	44, // 18: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	53, // 19: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	51, // 20: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	6,  // 21: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	5,  // 22: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	10, // 23: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	45, // 24: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	46, // 25: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	52, // 26: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	47, // 27: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	48, // 28: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	6,  // 29: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	5,  // 30: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	5,  // 31: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 32: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	55, // 33: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	5,  // 34: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	49, // 35: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	5,  // 36: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	56, // 37: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	5,  // 38: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 39: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	27, // 40: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	2,  // 41: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	50, // 42: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	5,  // 43: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	52, // 44: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	5,  // 45: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	34, // 46: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	3,  // 47: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	3,  // 48: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	3,  // 49: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	3,  // 50: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	7,  // 51: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	9,  // 52: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	14, // 53: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	16, // 54: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	18, // 55: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	20, // 56: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	22, // 57: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	24, // 58: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	25, // 59: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	28, // 60: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	30, // 61: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	12, // 62: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	32, // 63: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	35, // 64: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	37, // 65: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	39, // 66: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	8,  // 67: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	11, // 68: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	15, // 69: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	17, // 70: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	19, // 71: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	21, // 72: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	23, // 73: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	57, // 74: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	26, // 75: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	29, // 76: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	31, // 77: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	13, // 78: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	33, // 79: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	36, // 80: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	38, // 81: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	40, // 82: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	67, // [67:83] is the sub-list for method output_type
+	51, // [51:67] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }

@@ -436,7 +436,7 @@ func (x *ListFeedbackResponse) GetNextPageToken() string {
 
 type SearchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Format: knowledgeBases/{id} or {id}.
+	// Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	// The search query: a question or keywords.
 	Query string `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
@@ -469,7 +469,15 @@ type SearchRequest struct {
 	Trial bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
 	// Searches only the documents that this user may see. Requires the permission to see all
 	// documents, which admins have.
-	AsUser        *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	AsUser *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	// Searches up to 16 knowledge bases as one, instead of knowledge_base. Cannot be combined with
+	// min_revision, as_of_revision or generation.
+	KnowledgeBases []*SearchTarget `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
+	// Turns on paging: the number of hits per page, which replaces retrieval.top_n. Paging ends after
+	// 500 hits.
+	PageSize int32 `protobuf:"varint,111,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page. The query, filter and knowledge bases must not change.
+	PageToken     string `protobuf:"bytes,112,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -595,11 +603,168 @@ func (x *SearchRequest) GetAsUser() *EndUser {
 	return nil
 }
 
+func (x *SearchRequest) GetKnowledgeBases() []*SearchTarget {
+	if x != nil {
+		return x.KnowledgeBases
+	}
+	return nil
+}
+
+func (x *SearchRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *SearchRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// One of several knowledge bases that are searched together.
+type SearchTarget struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Multiplies the scores of its hits, relative to the largest weight of the request. Default: 1.
+	Weight *float64 `protobuf:"fixed64,2,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
+	// Waits until this knowledge base has reached the revision, as SearchRequest.min_revision does.
+	MinRevision   int64 `protobuf:"varint,3,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchTarget) Reset() {
+	*x = SearchTarget{}
+	mi := &file_granary_v1_search_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchTarget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchTarget) ProtoMessage() {}
+
+func (x *SearchTarget) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_search_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchTarget.ProtoReflect.Descriptor instead.
+func (*SearchTarget) Descriptor() ([]byte, []int) {
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SearchTarget) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *SearchTarget) GetWeight() float64 {
+	if x != nil && x.Weight != nil {
+		return *x.Weight
+	}
+	return 0
+}
+
+func (x *SearchTarget) GetMinRevision() int64 {
+	if x != nil {
+		return x.MinRevision
+	}
+	return 0
+}
+
+// The outcome of a search in one of several knowledge bases.
+type SearchedKnowledgeBase struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// The revision that was searched. 0 if the search failed.
+	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Why the search failed, for example KNOWLEDGE_BASE_NOT_FOUND. Empty if it succeeded.
+	ErrorReason   string `protobuf:"bytes,3,opt,name=error_reason,json=errorReason,proto3" json:"error_reason,omitempty"`
+	ErrorMessage  string `protobuf:"bytes,4,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchedKnowledgeBase) Reset() {
+	*x = SearchedKnowledgeBase{}
+	mi := &file_granary_v1_search_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchedKnowledgeBase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchedKnowledgeBase) ProtoMessage() {}
+
+func (x *SearchedKnowledgeBase) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_search_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchedKnowledgeBase.ProtoReflect.Descriptor instead.
+func (*SearchedKnowledgeBase) Descriptor() ([]byte, []int) {
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SearchedKnowledgeBase) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *SearchedKnowledgeBase) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *SearchedKnowledgeBase) GetErrorReason() string {
+	if x != nil {
+		return x.ErrorReason
+	}
+	return ""
+}
+
+func (x *SearchedKnowledgeBase) GetErrorMessage() string {
+	if x != nil {
+		return x.ErrorMessage
+	}
+	return ""
+}
+
 type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The matching chunks, best first.
 	Hits []*Hit `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
-	// The knowledge base revision that was searched.
+	// The knowledge base revision that was searched. 0 if the request sets knowledge_bases.
 	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The settings that were applied and the layer that each comes from. The text of
 	// retrieval.synonyms is included only if the request sets explain or trial.
@@ -624,13 +789,18 @@ type SearchResponse struct {
 	Corrections []*Correction `protobuf:"bytes,14,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	// The query that was searched. Set only if there are corrections.
 	CorrectedQuery string `protobuf:"bytes,15,opt,name=corrected_query,json=correctedQuery,proto3" json:"corrected_query,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The outcome for each of the request's knowledge_bases, in the same order. The call fails only if
+	// all of them fail.
+	KnowledgeBases []*SearchedKnowledgeBase `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
+	// With page_size only: the token for the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,111,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[6]
+	mi := &file_granary_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +812,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[6]
+	mi := &file_granary_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +825,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SearchResponse) GetHits() []*Hit {
@@ -742,6 +912,20 @@ func (x *SearchResponse) GetCorrectedQuery() string {
 	return ""
 }
 
+func (x *SearchResponse) GetKnowledgeBases() []*SearchedKnowledgeBase {
+	if x != nil {
+		return x.KnowledgeBases
+	}
+	return nil
+}
+
+func (x *SearchResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 // A misspelled word of a query, and the word that was searched instead.
 type Correction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -753,7 +937,7 @@ type Correction struct {
 
 func (x *Correction) Reset() {
 	*x = Correction{}
-	mi := &file_granary_v1_search_proto_msgTypes[7]
+	mi := &file_granary_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +949,7 @@ func (x *Correction) String() string {
 func (*Correction) ProtoMessage() {}
 
 func (x *Correction) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[7]
+	mi := &file_granary_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +962,7 @@ func (x *Correction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Correction.ProtoReflect.Descriptor instead.
 func (*Correction) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Correction) GetOriginal() string {
@@ -813,7 +997,7 @@ type ExplainSearchResponse struct {
 
 func (x *ExplainSearchResponse) Reset() {
 	*x = ExplainSearchResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[8]
+	mi := &file_granary_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +1009,7 @@ func (x *ExplainSearchResponse) String() string {
 func (*ExplainSearchResponse) ProtoMessage() {}
 
 func (x *ExplainSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[8]
+	mi := &file_granary_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +1022,7 @@ func (x *ExplainSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainSearchResponse.ProtoReflect.Descriptor instead.
 func (*ExplainSearchResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExplainSearchResponse) GetExplain() *Explain {
@@ -912,7 +1096,7 @@ type DocumentsOnTheWay struct {
 
 func (x *DocumentsOnTheWay) Reset() {
 	*x = DocumentsOnTheWay{}
-	mi := &file_granary_v1_search_proto_msgTypes[9]
+	mi := &file_granary_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1108,7 @@ func (x *DocumentsOnTheWay) String() string {
 func (*DocumentsOnTheWay) ProtoMessage() {}
 
 func (x *DocumentsOnTheWay) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[9]
+	mi := &file_granary_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1121,7 @@ func (x *DocumentsOnTheWay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentsOnTheWay.ProtoReflect.Descriptor instead.
 func (*DocumentsOnTheWay) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DocumentsOnTheWay) GetNotFound() int32 {
@@ -991,15 +1175,17 @@ type Hit struct {
 	SnippetHtml string `protobuf:"bytes,20,opt,name=snippet_html,json=snippetHtml,proto3" json:"snippet_html,omitempty"`
 	// With neighbours only: the chunks before this one, in document order. The field after holds
 	// those that follow it.
-	Before        []*Chunk `protobuf:"bytes,21,rep,name=before,proto3" json:"before,omitempty"`
-	After         []*Chunk `protobuf:"bytes,22,rep,name=after,proto3" json:"after,omitempty"`
+	Before []*Chunk `protobuf:"bytes,21,rep,name=before,proto3" json:"before,omitempty"`
+	After  []*Chunk `protobuf:"bytes,22,rep,name=after,proto3" json:"after,omitempty"`
+	// The document's date: the metadata value that retrieval.date_key names, or else as in Document.
+	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hit) Reset() {
 	*x = Hit{}
-	mi := &file_granary_v1_search_proto_msgTypes[10]
+	mi := &file_granary_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1197,7 @@ func (x *Hit) String() string {
 func (*Hit) ProtoMessage() {}
 
 func (x *Hit) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[10]
+	mi := &file_granary_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1210,7 @@ func (x *Hit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hit.ProtoReflect.Descriptor instead.
 func (*Hit) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Hit) GetDocument() string {
@@ -1181,6 +1367,13 @@ func (x *Hit) GetAfter() []*Chunk {
 	return nil
 }
 
+func (x *Hit) GetDocumentTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DocumentTime
+	}
+	return nil
+}
+
 type ScoreParts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The raw BM25 score.
@@ -1188,15 +1381,19 @@ type ScoreParts struct {
 	// The BM25 score normalized by its upper bound for this query, from 0 to 1.
 	Keyword float64 `protobuf:"fixed64,2,opt,name=keyword,proto3" json:"keyword,omitempty"`
 	// Cosine similarity of the chunk's best-matching window, from 0 to 1. 0 if has_vector is false.
-	Vector        float64 `protobuf:"fixed64,3,opt,name=vector,proto3" json:"vector,omitempty"`
-	HasVector     bool    `protobuf:"varint,4,opt,name=has_vector,json=hasVector,proto3" json:"has_vector,omitempty"`
+	Vector    float64 `protobuf:"fixed64,3,opt,name=vector,proto3" json:"vector,omitempty"`
+	HasVector bool    `protobuf:"varint,4,opt,name=has_vector,json=hasVector,proto3" json:"has_vector,omitempty"`
+	// The factor by which the document's date changed the score. Unset if dates played no part.
+	Recency *float64 `protobuf:"fixed64,110,opt,name=recency,proto3,oneof" json:"recency,omitempty"`
+	// The factor from the weight of the hit's knowledge base. Unset if it is 1.
+	Weight        *float64 `protobuf:"fixed64,111,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScoreParts) Reset() {
 	*x = ScoreParts{}
-	mi := &file_granary_v1_search_proto_msgTypes[11]
+	mi := &file_granary_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1405,7 @@ func (x *ScoreParts) String() string {
 func (*ScoreParts) ProtoMessage() {}
 
 func (x *ScoreParts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[11]
+	mi := &file_granary_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1418,7 @@ func (x *ScoreParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScoreParts.ProtoReflect.Descriptor instead.
 func (*ScoreParts) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScoreParts) GetBm25() float64 {
@@ -1252,6 +1449,20 @@ func (x *ScoreParts) GetHasVector() bool {
 	return false
 }
 
+func (x *ScoreParts) GetRecency() float64 {
+	if x != nil && x.Recency != nil {
+		return *x.Recency
+	}
+	return 0
+}
+
+func (x *ScoreParts) GetWeight() float64 {
+	if x != nil && x.Weight != nil {
+		return *x.Weight
+	}
+	return 0
+}
+
 type Range struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Start         int32                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
@@ -1262,7 +1473,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_granary_v1_search_proto_msgTypes[12]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1485,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[12]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1498,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Range) GetStart() int32 {
@@ -1333,7 +1544,7 @@ type Explain struct {
 
 func (x *Explain) Reset() {
 	*x = Explain{}
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1556,7 @@ func (x *Explain) String() string {
 func (*Explain) ProtoMessage() {}
 
 func (x *Explain) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1569,7 @@ func (x *Explain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explain.ProtoReflect.Descriptor instead.
 func (*Explain) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Explain) GetPlan() string {
@@ -1449,7 +1660,7 @@ type ExplainStep struct {
 
 func (x *ExplainStep) Reset() {
 	*x = ExplainStep{}
-	mi := &file_granary_v1_search_proto_msgTypes[14]
+	mi := &file_granary_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1672,7 @@ func (x *ExplainStep) String() string {
 func (*ExplainStep) ProtoMessage() {}
 
 func (x *ExplainStep) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[14]
+	mi := &file_granary_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1685,7 @@ func (x *ExplainStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainStep.ProtoReflect.Descriptor instead.
 func (*ExplainStep) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExplainStep) GetName() string {
@@ -1534,9 +1745,9 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd7\x04\n" +
-	"\rSearchRequest\x12c\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12 \n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf6\x05\n" +
+	"\rSearchRequest\x12d\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x80@R\x05query\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
@@ -1555,7 +1766,21 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"generation\x18\v \x01(\x03B\a\xbaH\x04\"\x02(\x00R\n" +
 	"generation\x12\x14\n" +
 	"\x05trial\x18\f \x01(\bR\x05trial\x12,\n" +
-	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xf3\x03\n" +
+	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12K\n" +
+	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12&\n" +
+	"\tpage_size\x18o \x01(\x05B\t\xbaH\x06\x1a\x04\x18d(\x00R\bpageSize\x12'\n" +
+	"\n" +
+	"page_token\x18p \x01(\tB\b\xbaH\x05r\x03\x18\x80@R\tpageToken\"\xe0\x01\n" +
+	"\fSearchTarget\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x124\n" +
+	"\x06weight\x18\x02 \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00Y@!\x00\x00\x00\x00\x00\x00\x00\x00H\x00R\x06weight\x88\x01\x01\x12*\n" +
+	"\fmin_revision\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\vminRevisionB\t\n" +
+	"\a_weight\"\xa2\x01\n" +
+	"\x15SearchedKnowledgeBase\x12%\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
+	"\ferror_reason\x18\x03 \x01(\tR\verrorReason\x12#\n" +
+	"\rerror_message\x18\x04 \x01(\tR\ferrorMessage\"\xe7\x04\n" +
 	"\x0eSearchResponse\x12#\n" +
 	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1570,7 +1795,9 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x10current_revision\x18\n" +
 	" \x01(\x03R\x0fcurrentRevision\x128\n" +
 	"\vcorrections\x18\x0e \x03(\v2\x16.granary.v1.CorrectionR\vcorrections\x12'\n" +
-	"\x0fcorrected_query\x18\x0f \x01(\tR\x0ecorrectedQuery\"F\n" +
+	"\x0fcorrected_query\x18\x0f \x01(\tR\x0ecorrectedQuery\x12J\n" +
+	"\x0fknowledge_bases\x18n \x03(\v2!.granary.v1.SearchedKnowledgeBaseR\x0eknowledgeBases\x12&\n" +
+	"\x0fnext_page_token\x18o \x01(\tR\rnextPageToken\"F\n" +
 	"\n" +
 	"Correction\x12\x1a\n" +
 	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
@@ -1586,7 +1813,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xf6\x06\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xb7\a\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
@@ -1614,20 +1841,26 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x06origin\x18\x13 \x01(\tR\x06origin\x12!\n" +
 	"\fsnippet_html\x18\x14 \x01(\tR\vsnippetHtml\x12)\n" +
 	"\x06before\x18\x15 \x03(\v2\x11.granary.v1.ChunkR\x06before\x12'\n" +
-	"\x05after\x18\x16 \x03(\v2\x11.granary.v1.ChunkR\x05after\x1a;\n" +
+	"\x05after\x18\x16 \x03(\v2\x11.granary.v1.ChunkR\x05after\x12?\n" +
+	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
 	"\x12TypedMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"q\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xc4\x01\n" +
 	"\n" +
 	"ScoreParts\x12\x12\n" +
 	"\x04bm25\x18\x01 \x01(\x01R\x04bm25\x12\x18\n" +
 	"\akeyword\x18\x02 \x01(\x01R\akeyword\x12\x16\n" +
 	"\x06vector\x18\x03 \x01(\x01R\x06vector\x12\x1d\n" +
 	"\n" +
-	"has_vector\x18\x04 \x01(\bR\thasVector\"/\n" +
+	"has_vector\x18\x04 \x01(\bR\thasVector\x12\x1d\n" +
+	"\arecency\x18n \x01(\x01H\x00R\arecency\x88\x01\x01\x12\x1b\n" +
+	"\x06weight\x18o \x01(\x01H\x01R\x06weight\x88\x01\x01B\n" +
+	"\n" +
+	"\b_recencyB\t\n" +
+	"\a_weight\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x05R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x05R\x03end\"\xbb\x02\n" +
@@ -1674,7 +1907,7 @@ func file_granary_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_granary_v1_search_proto_goTypes = []any{
 	(FeedbackKind)(0),             // 0: granary.v1.FeedbackKind
 	(*Feedback)(nil),              // 1: granary.v1.Feedback
@@ -1683,63 +1916,68 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*ListFeedbackRequest)(nil),   // 4: granary.v1.ListFeedbackRequest
 	(*ListFeedbackResponse)(nil),  // 5: granary.v1.ListFeedbackResponse
 	(*SearchRequest)(nil),         // 6: granary.v1.SearchRequest
-	(*SearchResponse)(nil),        // 7: granary.v1.SearchResponse
-	(*Correction)(nil),            // 8: granary.v1.Correction
-	(*ExplainSearchResponse)(nil), // 9: granary.v1.ExplainSearchResponse
-	(*DocumentsOnTheWay)(nil),     // 10: granary.v1.DocumentsOnTheWay
-	(*Hit)(nil),                   // 11: granary.v1.Hit
-	(*ScoreParts)(nil),            // 12: granary.v1.ScoreParts
-	(*Range)(nil),                 // 13: granary.v1.Range
-	(*Explain)(nil),               // 14: granary.v1.Explain
-	(*ExplainStep)(nil),           // 15: granary.v1.ExplainStep
-	nil,                           // 16: granary.v1.Hit.MetadataEntry
-	nil,                           // 17: granary.v1.Hit.TypedMetadataEntry
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
-	(*RetrievalConfig)(nil),       // 19: granary.v1.RetrievalConfig
-	(*EndUser)(nil),               // 20: granary.v1.EndUser
-	(*EffectiveConfig)(nil),       // 21: granary.v1.EffectiveConfig
-	(*Chunk)(nil),                 // 22: granary.v1.Chunk
-	(*durationpb.Duration)(nil),   // 23: google.protobuf.Duration
-	(*MetadataValue)(nil),         // 24: granary.v1.MetadataValue
+	(*SearchTarget)(nil),          // 7: granary.v1.SearchTarget
+	(*SearchedKnowledgeBase)(nil), // 8: granary.v1.SearchedKnowledgeBase
+	(*SearchResponse)(nil),        // 9: granary.v1.SearchResponse
+	(*Correction)(nil),            // 10: granary.v1.Correction
+	(*ExplainSearchResponse)(nil), // 11: granary.v1.ExplainSearchResponse
+	(*DocumentsOnTheWay)(nil),     // 12: granary.v1.DocumentsOnTheWay
+	(*Hit)(nil),                   // 13: granary.v1.Hit
+	(*ScoreParts)(nil),            // 14: granary.v1.ScoreParts
+	(*Range)(nil),                 // 15: granary.v1.Range
+	(*Explain)(nil),               // 16: granary.v1.Explain
+	(*ExplainStep)(nil),           // 17: granary.v1.ExplainStep
+	nil,                           // 18: granary.v1.Hit.MetadataEntry
+	nil,                           // 19: granary.v1.Hit.TypedMetadataEntry
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*RetrievalConfig)(nil),       // 21: granary.v1.RetrievalConfig
+	(*EndUser)(nil),               // 22: granary.v1.EndUser
+	(*EffectiveConfig)(nil),       // 23: granary.v1.EffectiveConfig
+	(*Chunk)(nil),                 // 24: granary.v1.Chunk
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(*MetadataValue)(nil),         // 26: granary.v1.MetadataValue
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
-	18, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	20, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
 	1,  // 2: granary.v1.GiveFeedbackRequest.feedback:type_name -> granary.v1.Feedback
 	1,  // 3: granary.v1.GiveFeedbackResponse.feedback:type_name -> granary.v1.Feedback
 	0,  // 4: granary.v1.ListFeedbackRequest.kind:type_name -> granary.v1.FeedbackKind
 	1,  // 5: granary.v1.ListFeedbackResponse.feedback:type_name -> granary.v1.Feedback
-	19, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	20, // 7: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
-	11, // 8: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
-	21, // 9: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	14, // 10: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
-	10, // 11: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
-	8,  // 12: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
-	14, // 13: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	21, // 14: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	12, // 15: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	13, // 16: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	16, // 17: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	17, // 18: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	22, // 19: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	22, // 20: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	15, // 21: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	23, // 22: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	24, // 23: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 24: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 25: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	2,  // 26: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 27: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	7,  // 28: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	9,  // 29: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	3,  // 30: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 31: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	28, // [28:32] is the sub-list for method output_type
-	24, // [24:28] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	21, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	22, // 7: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
+	7,  // 8: granary.v1.SearchRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
+	13, // 9: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
+	23, // 10: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	16, // 11: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
+	12, // 12: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
+	10, // 13: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
+	8,  // 14: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
+	16, // 15: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	23, // 16: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	14, // 17: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	15, // 18: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	18, // 19: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	19, // 20: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	24, // 21: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	24, // 22: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	20, // 23: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
+	17, // 24: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	25, // 25: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	26, // 26: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,  // 27: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	6,  // 28: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	2,  // 29: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 30: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	9,  // 31: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	11, // 32: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	3,  // 33: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 34: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	31, // [31:35] is the sub-list for method output_type
+	27, // [27:31] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }
@@ -1752,13 +1990,15 @@ func file_granary_v1_search_proto_init() {
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_msgTypes[0].OneofWrappers = []any{}
+	file_granary_v1_search_proto_msgTypes[6].OneofWrappers = []any{}
+	file_granary_v1_search_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_search_proto_rawDesc), len(file_granary_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

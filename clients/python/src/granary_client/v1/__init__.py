@@ -14,7 +14,7 @@ from .group import Group, SetGroupRequest, SetGroupResponse, UpdateGroupMembersR
 from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, ListRevisionsResponse, RestoreKnowledgeBaseRequest, RestoredDocument, RestoreKnowledgeBaseResponse
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, KeptChunks, Retention, KnowledgeBase, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse
-from .search import FeedbackKind, Feedback, GiveFeedbackRequest, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, ScoreParts, Range, Explain, ExplainStep
+from .search import FeedbackKind, Feedback, GiveFeedbackRequest, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, ScoreParts, Range, Explain, ExplainStep
 from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteResponse, GetSiteRequest, GetSiteResponse, ListSitesRequest, ListSitesResponse, UpdateSiteRequest, UpdateSiteResponse, DeleteSiteRequest, RunSiteRequest, RunSiteResponse, ListSiteRunsRequest, ListSiteRunsResponse, PreviewSiteRequest, PreviewSiteResponse
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
 from .tenant_admin import CreateTenantRequest, CreateTenantResponse, DescribeTenantRequest, DescribeTenantResponse, DescribeTenantUsageRequest, DescribeTenantUsageResponse, RecountTenantUsageRequest, RecountTenantUsageResponse, ListTenantsRequest, ListTenantsResponse, UpdateTenantRequest, UpdateTenantResponse, SuspendTenantRequest, SuspendTenantResponse, ResumeTenantRequest, ResumeTenantResponse, DeleteTenantRequest, DeleteTenantResponse, UndeleteTenantRequest, UndeleteTenantResponse
@@ -242,6 +242,8 @@ __all__ = [
     "ListFeedbackRequest",
     "ListFeedbackResponse",
     "SearchRequest",
+    "SearchTarget",
+    "SearchedKnowledgeBase",
     "SearchResponse",
     "Correction",
     "ExplainSearchResponse",

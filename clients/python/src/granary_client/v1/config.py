@@ -103,6 +103,19 @@ class RetrievalConfig(Message):
     # makes terms equivalent, and "k8s => kubernetes" expands in one direction. The value replaces
     # that of lower layers, and the empty string means no synonyms.
     synonyms: str | None = None
+    # Maximum number of hits from one document. Default: 0, which means no limit.
+    max_per_document: int | None = None
+    # Recency boost, from 0 to 1: the share of a score that decays with the document's age. Default:
+    # 0, which turns it off.
+    recency_weight: float | None = None
+    # The age, in days, at which half of that share is lost. Default: 365.
+    recency_half_life_days: int | None = None
+    # The metadata key that holds a document's date. Documents without a date under this key use
+    # Document.document_time. Default: none.
+    date_key: str | None = None
+    # Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
+    # date. Default: true.
+    prefer_latest: bool | None = None
 
 
 class EffectiveConfig(Message):

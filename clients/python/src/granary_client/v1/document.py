@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import Enum, FieldMask, Message
+from .._hits import Identified
 from .access_rule import AccessRule
 from .config import ChunkingConfig
 from .order import ListOrder
@@ -90,7 +91,7 @@ class DocumentError(Message):
     retry_time: datetime.datetime | None = None
 
 
-class Document(Message):
+class Document(Identified, Message):
     """A document in a knowledge base."""
 
     # Format: knowledgeBases/{kb}/documents/{doc}.
@@ -158,6 +159,10 @@ class Document(Message):
     # The document's access rule; responses carry only its id. Unset if everyone who may view the
     # knowledge base sees the document.
     access: AccessRule | None = None
+    # The document's own date, used for ranking by recency. It is the first of: the date that was
+    # set, a date in the display name, the file's properties, a date in the title, and a URL's
+    # Last-Modified header. Unset if there is none.
+    document_time: datetime.datetime | None = None
 
 
 class DocumentSpec(Message):
@@ -195,6 +200,9 @@ class DocumentSpec(Message):
     # Restricts who sees the document. If unset, a new document has no rule, and an existing one
     # keeps its rule. A document created from a file of the tenant cannot have one.
     access: AccessRule | None = None
+    # The document's own date, such as when it was published or last modified at its source. If
+    # unset, identical content keeps the date that was set, and changed content loses it.
+    document_time: datetime.datetime | None = None
 
 
 class CreateDocumentRequest(Message):
@@ -379,7 +387,8 @@ class UpdateDocumentRequest(Message):
 
     # The document to update, identified by name. Only the fields in update_mask are applied.
     document: Document | None = None
-    # The fields to update: display_name, metadata, typed_metadata, expire_time, origin and access.
+    # The fields to update: display_name, metadata, typed_metadata, document_time, expire_time,
+    # origin and access.
     # Either metadata path replaces all metadata; if both are given, typed_metadata takes
     # precedence for shared keys. A listed field that is unset is cleared.
     update_mask: FieldMask | None = None

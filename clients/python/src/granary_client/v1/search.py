@@ -84,7 +84,7 @@ class ListFeedbackResponse(Message):
 class SearchRequest(Message):
     """The request of the method with this name."""
 
-    # Format: knowledgeBases/{id} or {id}.
+    # Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
     knowledge_base: str = ""
     # The search query: a question or keywords.
     query: str = ""
@@ -118,6 +118,37 @@ class SearchRequest(Message):
     # Searches only the documents that this user may see. Requires the permission to see all
     # documents, which admins have.
     as_user: EndUser | None = None
+    # Searches up to 16 knowledge bases as one, instead of knowledge_base. Cannot be combined with
+    # min_revision, as_of_revision or generation.
+    knowledge_bases: list[SearchTarget] = []
+    # Turns on paging: the number of hits per page, which replaces retrieval.top_n. Paging ends after
+    # 500 hits.
+    page_size: int = 0
+    # The next_page_token of the previous page. The query, filter and knowledge bases must not change.
+    page_token: str = ""
+
+
+class SearchTarget(Message):
+    """One of several knowledge bases that are searched together."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # Multiplies the scores of its hits, relative to the largest weight of the request. Default: 1.
+    weight: float | None = None
+    # Waits until this knowledge base has reached the revision, as SearchRequest.min_revision does.
+    min_revision: int = 0
+
+
+class SearchedKnowledgeBase(Message):
+    """The outcome of a search in one of several knowledge bases."""
+
+    # Format: knowledgeBases/{id}.
+    knowledge_base: str = ""
+    # The revision that was searched. 0 if the search failed.
+    revision: int = 0
+    # Why the search failed, for example KNOWLEDGE_BASE_NOT_FOUND. Empty if it succeeded.
+    error_reason: str = ""
+    error_message: str = ""
 
 
 class SearchResponse(Hits, Message):
@@ -125,7 +156,7 @@ class SearchResponse(Hits, Message):
 
     # The matching chunks, best first.
     hits: list[Hit] = []
-    # The knowledge base revision that was searched.
+    # The knowledge base revision that was searched. 0 if the request sets knowledge_bases.
     revision: int = 0
     # The settings that were applied and the layer that each comes from. The text of
     # retrieval.synonyms is included only if the request sets explain or trial.
@@ -150,6 +181,11 @@ class SearchResponse(Hits, Message):
     corrections: list[Correction] = []
     # The query that was searched. Set only if there are corrections.
     corrected_query: str = ""
+    # The outcome for each of the request's knowledge_bases, in the same order. The call fails only if
+    # all of them fail.
+    knowledge_bases: list[SearchedKnowledgeBase] = []
+    # With page_size only: the token for the next page. Empty on the last page.
+    next_page_token: str = ""
 
 
 class Correction(Message):
@@ -224,6 +260,8 @@ class Hit(Cited, Message):
     # those that follow it.
     before: list[Chunk] = []
     after: list[Chunk] = []
+    # The document's date: the metadata value that retrieval.date_key names, or else as in Document.
+    document_time: datetime.datetime | None = None
 
 
 class ScoreParts(Message):
@@ -236,6 +274,10 @@ class ScoreParts(Message):
     # Cosine similarity of the chunk's best-matching window, from 0 to 1. 0 if has_vector is false.
     vector: float = 0.0
     has_vector: bool = False
+    # The factor by which the document's date changed the score. Unset if dates played no part.
+    recency: float | None = None
+    # The factor from the weight of the hit's knowledge base. Unset if it is 1.
+    weight: float | None = None
 
 
 class Range(Message):

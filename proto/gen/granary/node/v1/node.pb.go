@@ -29,6 +29,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type SearchStage int32
+
+const (
+	// The search itself.
+	SearchStage_SEARCH_STAGE_UNSPECIFIED SearchStage = 0
+	// Counts the query's words, and looks for typos.
+	SearchStage_SEARCH_STAGE_COUNT SearchStage = 1
+	// Finds the best keyword scores under the shared statistics.
+	SearchStage_SEARCH_STAGE_PROBE SearchStage = 2
+)
+
+// Enum value maps for SearchStage.
+var (
+	SearchStage_name = map[int32]string{
+		0: "SEARCH_STAGE_UNSPECIFIED",
+		1: "SEARCH_STAGE_COUNT",
+		2: "SEARCH_STAGE_PROBE",
+	}
+	SearchStage_value = map[string]int32{
+		"SEARCH_STAGE_UNSPECIFIED": 0,
+		"SEARCH_STAGE_COUNT":       1,
+		"SEARCH_STAGE_PROBE":       2,
+	}
+)
+
+func (x SearchStage) Enum() *SearchStage {
+	p := new(SearchStage)
+	*p = x
+	return p
+}
+
+func (x SearchStage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SearchStage) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_node_v1_node_proto_enumTypes[0].Descriptor()
+}
+
+func (SearchStage) Type() protoreflect.EnumType {
+	return &file_granary_node_v1_node_proto_enumTypes[0]
+}
+
+func (x SearchStage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SearchStage.Descriptor instead.
+func (SearchStage) EnumDescriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{0}
+}
+
 // Who asks, and how long they wait.
 type Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2095,6 +2147,8 @@ type KnowledgeBaseCall struct {
 	Trial bool `protobuf:"varint,119,opt,name=trial,proto3" json:"trial,omitempty"`
 	// Embeddings of a search's query, computed by the node that received the request.
 	QueryEmbeddings []*QueryEmbedding `protobuf:"bytes,210,rep,name=query_embeddings,json=queryEmbeddings,proto3" json:"query_embeddings,omitempty"`
+	// Set if the search is a part of a paged search, or of one in several knowledge bases.
+	SearchPart *SearchPart `protobuf:"bytes,220,opt,name=search_part,json=searchPart,proto3" json:"search_part,omitempty"`
 	// Types that are valid to be assigned to Operation:
 	//
 	//	*KnowledgeBaseCall_Create
@@ -2223,6 +2277,13 @@ func (x *KnowledgeBaseCall) GetTrial() bool {
 func (x *KnowledgeBaseCall) GetQueryEmbeddings() []*QueryEmbedding {
 	if x != nil {
 		return x.QueryEmbeddings
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSearchPart() *SearchPart {
+	if x != nil {
+		return x.SearchPart
 	}
 	return nil
 }
@@ -3734,6 +3795,8 @@ type KnowledgeBaseReply struct {
 	Revision int64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// After a search: the in-process models that embed queries of this knowledge base.
 	QueryModels []string `protobuf:"bytes,210,rep,name=query_models,json=queryModels,proto3" json:"query_models,omitempty"`
+	// Answers a SearchPart whose stage is not the search itself.
+	SearchSurvey *SearchSurvey `protobuf:"bytes,220,opt,name=search_survey,json=searchSurvey,proto3" json:"search_survey,omitempty"`
 	// Types that are valid to be assigned to Result:
 	//
 	//	*KnowledgeBaseReply_Error
@@ -3828,6 +3891,13 @@ func (x *KnowledgeBaseReply) GetRevision() int64 {
 func (x *KnowledgeBaseReply) GetQueryModels() []string {
 	if x != nil {
 		return x.QueryModels
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetSearchSurvey() *SearchSurvey {
+	if x != nil {
+		return x.SearchSurvey
 	}
 	return nil
 }
@@ -8033,6 +8103,319 @@ func (x *QueryEmbedding) GetVectors() []byte {
 	return nil
 }
 
+// One knowledge base's share of a larger search. See actors/multisearch.
+type SearchPart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stage SearchStage            `protobuf:"varint,1,opt,name=stage,proto3,enum=granary.node.v1.SearchStage" json:"stage,omitempty"`
+	// Of all the knowledge bases together. Unset: the knowledge base uses its own.
+	Corpus *CorpusStatistics `protobuf:"bytes,2,opt,name=corpus,proto3" json:"corpus,omitempty"`
+	// With SEARCH_STAGE_PROBE: also embed the query.
+	Embed bool `protobuf:"varint,3,opt,name=embed,proto3" json:"embed,omitempty"`
+	// The vector operation was charged when the query was embedded.
+	Charged bool `protobuf:"varint,4,opt,name=charged,proto3" json:"charged,omitempty"`
+	// The hits of earlier pages, which are left out.
+	Seen []uint64 `protobuf:"fixed64,5,rep,packed,name=seen,proto3" json:"seen,omitempty"`
+	// Leaves out the documents that were not searchable at this revision. 0: none.
+	Revision      int64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchPart) Reset() {
+	*x = SearchPart{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchPart) ProtoMessage() {}
+
+func (x *SearchPart) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
+func (*SearchPart) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *SearchPart) GetStage() SearchStage {
+	if x != nil {
+		return x.Stage
+	}
+	return SearchStage_SEARCH_STAGE_UNSPECIFIED
+}
+
+func (x *SearchPart) GetCorpus() *CorpusStatistics {
+	if x != nil {
+		return x.Corpus
+	}
+	return nil
+}
+
+func (x *SearchPart) GetEmbed() bool {
+	if x != nil {
+		return x.Embed
+	}
+	return false
+}
+
+func (x *SearchPart) GetCharged() bool {
+	if x != nil {
+		return x.Charged
+	}
+	return false
+}
+
+func (x *SearchPart) GetSeen() []uint64 {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+func (x *SearchPart) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// What BM25 and fusion need to know about the searched documents.
+type CorpusStatistics struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Chunks int64                  `protobuf:"varint,1,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	// Total length of the chunks, in terms.
+	Length uint64 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
+	// The number of chunks that match each query word.
+	Frequencies map[string]int64 `protobuf:"bytes,3,rep,name=frequencies,proto3" json:"frequencies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The BM25 scores of the best documents, highest first.
+	BestScores    []float64 `protobuf:"fixed64,4,rep,packed,name=best_scores,json=bestScores,proto3" json:"best_scores,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CorpusStatistics) Reset() {
+	*x = CorpusStatistics{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CorpusStatistics) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CorpusStatistics) ProtoMessage() {}
+
+func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
+func (*CorpusStatistics) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *CorpusStatistics) GetChunks() int64 {
+	if x != nil {
+		return x.Chunks
+	}
+	return 0
+}
+
+func (x *CorpusStatistics) GetLength() uint64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *CorpusStatistics) GetFrequencies() map[string]int64 {
+	if x != nil {
+		return x.Frequencies
+	}
+	return nil
+}
+
+func (x *CorpusStatistics) GetBestScores() []float64 {
+	if x != nil {
+		return x.BestScores
+	}
+	return nil
+}
+
+// A knowledge base's answer to a stage that precedes the search.
+type SearchSurvey struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Corpus *CorpusStatistics      `protobuf:"bytes,1,opt,name=corpus,proto3" json:"corpus,omitempty"`
+	// The query words that no document matches, each with its correction or "".
+	UnknownWords map[string]string `protobuf:"bytes,2,rep,name=unknown_words,json=unknownWords,proto3" json:"unknown_words,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Language     string            `protobuf:"bytes,3,opt,name=language,proto3" json:"language,omitempty"`
+	Embeddings   []*QueryEmbedding `protobuf:"bytes,4,rep,name=embeddings,proto3" json:"embeddings,omitempty"`
+	// The vector operation was charged.
+	Charged bool `protobuf:"varint,5,opt,name=charged,proto3" json:"charged,omitempty"`
+	// The query has quoted phrases, and no chunk contains one.
+	NoPhrase      bool `protobuf:"varint,6,opt,name=no_phrase,json=noPhrase,proto3" json:"no_phrase,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchSurvey) Reset() {
+	*x = SearchSurvey{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchSurvey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchSurvey) ProtoMessage() {}
+
+func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
+func (*SearchSurvey) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
+	if x != nil {
+		return x.Corpus
+	}
+	return nil
+}
+
+func (x *SearchSurvey) GetUnknownWords() map[string]string {
+	if x != nil {
+		return x.UnknownWords
+	}
+	return nil
+}
+
+func (x *SearchSurvey) GetLanguage() string {
+	if x != nil {
+		return x.Language
+	}
+	return ""
+}
+
+func (x *SearchSurvey) GetEmbeddings() []*QueryEmbedding {
+	if x != nil {
+		return x.Embeddings
+	}
+	return nil
+}
+
+func (x *SearchSurvey) GetCharged() bool {
+	if x != nil {
+		return x.Charged
+	}
+	return false
+}
+
+func (x *SearchSurvey) GetNoPhrase() bool {
+	if x != nil {
+		return x.NoPhrase
+	}
+	return false
+}
+
+// The content of SearchResponse.next_page_token.
+type SearchPageToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Hash of the request's fields that must not change between pages.
+	Request uint64 `protobuf:"fixed64,1,opt,name=request,proto3" json:"request,omitempty"`
+	// For each knowledge base of the request, the revision of the first page.
+	Revisions     []int64  `protobuf:"varint,2,rep,packed,name=revisions,proto3" json:"revisions,omitempty"`
+	Seen          []uint64 `protobuf:"fixed64,3,rep,packed,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchPageToken) Reset() {
+	*x = SearchPageToken{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchPageToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchPageToken) ProtoMessage() {}
+
+func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
+func (*SearchPageToken) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *SearchPageToken) GetRequest() uint64 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
+}
+
+func (x *SearchPageToken) GetRevisions() []int64 {
+	if x != nil {
+		return x.Revisions
+	}
+	return nil
+}
+
+func (x *SearchPageToken) GetSeen() []uint64 {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
 var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
@@ -8199,11 +8582,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xf0*\n" +
+	"\x04Done\"\xaf+\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
-	"\x10query_embeddings\x18\xd2\x01 \x03(\v2\x1f.granary.node.v1.QueryEmbeddingR\x0fqueryEmbeddings\x12@\n" +
+	"\x10query_embeddings\x18\xd2\x01 \x03(\v2\x1f.granary.node.v1.QueryEmbeddingR\x0fqueryEmbeddings\x12=\n" +
+	"\vsearch_part\x18\xdc\x01 \x01(\v2\x1b.granary.node.v1.SearchPartR\n" +
+	"searchPart\x12@\n" +
 	"\x06create\x18\x02 \x01(\v2&.granary.v1.CreateKnowledgeBaseRequestH\x00R\x06create\x127\n" +
 	"\x03get\x18\x03 \x01(\v2#.granary.v1.GetKnowledgeBaseRequestH\x00R\x03get\x12@\n" +
 	"\x06update\x18\x04 \x01(\v2&.granary.v1.UpdateKnowledgeBaseRequestH\x00R\x06update\x12@\n" +
@@ -8319,10 +8704,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xde\x17\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xa3\x18\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
-	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12.\n" +
+	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
+	"\rsearch_survey\x18\xdc\x01 \x01(\v2\x1d.granary.node.v1.SearchSurveyR\fsearchSurvey\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12B\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\v2\x19.granary.v1.KnowledgeBaseH\x00R\rknowledgeBase\x12G\n" +
 	"\fadd_document\x18\x04 \x01(\v2\".granary.node.v1.AddDocumentResultH\x00R\vaddDocument\x122\n" +
@@ -8642,7 +9028,44 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06result\"@\n" +
 	"\x0eQueryEmbedding\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\avectors\x18\x02 \x01(\fR\avectorsB6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
+	"\avectors\x18\x02 \x01(\fR\avectors\"\xdb\x01\n" +
+	"\n" +
+	"SearchPart\x122\n" +
+	"\x05stage\x18\x01 \x01(\x0e2\x1c.granary.node.v1.SearchStageR\x05stage\x129\n" +
+	"\x06corpus\x18\x02 \x01(\v2!.granary.node.v1.CorpusStatisticsR\x06corpus\x12\x14\n" +
+	"\x05embed\x18\x03 \x01(\bR\x05embed\x12\x18\n" +
+	"\acharged\x18\x04 \x01(\bR\acharged\x12\x12\n" +
+	"\x04seen\x18\x05 \x03(\x06R\x04seen\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\x03R\brevision\"\xf9\x01\n" +
+	"\x10CorpusStatistics\x12\x16\n" +
+	"\x06chunks\x18\x01 \x01(\x03R\x06chunks\x12\x16\n" +
+	"\x06length\x18\x02 \x01(\x04R\x06length\x12T\n" +
+	"\vfrequencies\x18\x03 \x03(\v22.granary.node.v1.CorpusStatistics.FrequenciesEntryR\vfrequencies\x12\x1f\n" +
+	"\vbest_scores\x18\x04 \x03(\x01R\n" +
+	"bestScores\x1a>\n" +
+	"\x10FrequenciesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf4\x02\n" +
+	"\fSearchSurvey\x129\n" +
+	"\x06corpus\x18\x01 \x01(\v2!.granary.node.v1.CorpusStatisticsR\x06corpus\x12T\n" +
+	"\runknown_words\x18\x02 \x03(\v2/.granary.node.v1.SearchSurvey.UnknownWordsEntryR\funknownWords\x12\x1a\n" +
+	"\blanguage\x18\x03 \x01(\tR\blanguage\x12?\n" +
+	"\n" +
+	"embeddings\x18\x04 \x03(\v2\x1f.granary.node.v1.QueryEmbeddingR\n" +
+	"embeddings\x12\x18\n" +
+	"\acharged\x18\x05 \x01(\bR\acharged\x12\x1b\n" +
+	"\tno_phrase\x18\x06 \x01(\bR\bnoPhrase\x1a?\n" +
+	"\x11UnknownWordsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +
+	"\x0fSearchPageToken\x12\x18\n" +
+	"\arequest\x18\x01 \x01(\x06R\arequest\x12\x1c\n" +
+	"\trevisions\x18\x02 \x03(\x03R\trevisions\x12\x12\n" +
+	"\x04seen\x18\x03 \x03(\x06R\x04seen*[\n" +
+	"\vSearchStage\x12\x1c\n" +
+	"\x18SEARCH_STAGE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12SEARCH_STAGE_COUNT\x10\x01\x12\x16\n" +
+	"\x12SEARCH_STAGE_PROBE\x10\x02B6Z4granary.dev/granary/proto/gen/granary/node/v1;nodev1b\x06proto3"
 
 var (
 	file_granary_node_v1_node_proto_rawDescOnce sync.Once
@@ -8656,506 +9079,522 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_granary_node_v1_node_proto_rawDescData
 }
 
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_granary_node_v1_node_proto_goTypes = []any{
-	(*Header)(nil),                              // 0: granary.node.v1.Header
-	(*ScopedCaller)(nil),                        // 1: granary.node.v1.ScopedCaller
-	(*ScopedTokenClaims)(nil),                   // 2: granary.node.v1.ScopedTokenClaims
-	(*Grant)(nil),                               // 3: granary.node.v1.Grant
-	(*Reader)(nil),                              // 4: granary.node.v1.Reader
-	(*ChangeGroup)(nil),                         // 5: granary.node.v1.ChangeGroup
-	(*CheckVisible)(nil),                        // 6: granary.node.v1.CheckVisible
-	(*Visible)(nil),                             // 7: granary.node.v1.Visible
-	(*Error)(nil),                               // 8: granary.node.v1.Error
-	(*FieldViolation)(nil),                      // 9: granary.node.v1.FieldViolation
-	(*SourceRef)(nil),                           // 10: granary.node.v1.SourceRef
-	(*AddDocument)(nil),                         // 11: granary.node.v1.AddDocument
-	(*AddDocuments)(nil),                        // 12: granary.node.v1.AddDocuments
-	(*DropFile)(nil),                            // 13: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 14: granary.node.v1.MoveDocument
-	(*AddDocumentResult)(nil),                   // 15: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 16: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 17: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 18: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 19: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 20: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 21: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 22: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 23: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 24: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 25: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 26: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 27: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 28: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 29: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 30: granary.node.v1.KnowledgeBaseCall
-	(*FoundSource)(nil),                         // 31: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 32: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 33: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 34: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 35: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 36: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 37: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 38: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 39: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 40: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 41: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 42: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 43: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 44: granary.node.v1.Access
-	(*KeyRecord)(nil),                           // 45: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 46: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 47: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 48: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 49: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 50: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 51: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 52: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 53: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 54: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 55: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 56: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 57: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 58: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 59: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 60: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 61: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 62: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 63: granary.node.v1.ReserveForRestore
-	(*RestoreReservation)(nil),                  // 64: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 65: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 66: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 67: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 68: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 69: granary.node.v1.QueryEmbedding
-	nil,                                         // 70: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 71: granary.node.v1.ReadEventsResult.DocumentsEntry
-	(*durationpb.Duration)(nil),                 // 72: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 73: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 74: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 75: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 76: granary.v1.Document
-	(*v1.Event)(nil),                            // 77: granary.v1.Event
-	(*v1.Progress)(nil),                         // 78: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 79: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 80: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 81: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 82: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 83: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 84: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 85: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 86: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 87: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 88: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 89: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 90: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 91: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 92: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 93: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 94: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 95: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 96: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 97: granary.v1.SearchRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 98: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 99: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 100: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 101: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 102: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 103: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 104: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 105: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 106: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 107: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 108: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 109: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 110: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 111: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 112: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 113: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 114: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 115: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 116: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 117: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 118: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 119: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 120: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 121: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 122: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 123: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 124: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 125: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 126: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 127: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 128: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 129: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 130: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 131: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 132: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 133: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 134: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 135: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 136: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 137: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 138: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListDocumentsResponse)(nil),            // 139: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 140: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 141: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 142: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 143: granary.v1.SearchResponse
-	(*v1.AccessRule)(nil),                       // 144: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 145: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 146: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 147: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 148: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 149: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 150: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 151: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 152: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 153: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 154: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 155: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 156: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 157: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 158: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 159: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 160: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 161: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 162: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 163: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 164: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 165: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 166: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 167: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 168: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 169: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 170: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 171: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 172: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 173: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 174: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 175: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 176: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 177: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 178: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 179: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 180: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 181: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 182: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 183: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 184: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 185: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 186: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 187: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 188: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 189: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 190: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 191: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 192: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 193: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 194: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 195: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 196: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 197: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 198: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 199: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 200: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 201: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 202: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 203: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 204: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 205: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 206: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 207: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 208: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 209: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 210: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 211: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 212: granary.v1.File
-	(*v1.Tenant)(nil),                           // 213: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 214: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 215: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 216: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 217: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 218: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 219: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 220: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 221: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 222: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 223: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 224: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 225: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 226: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 227: granary.v1.ListWebhookDeliveriesResponse
+	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
+	(*Header)(nil),                              // 1: granary.node.v1.Header
+	(*ScopedCaller)(nil),                        // 2: granary.node.v1.ScopedCaller
+	(*ScopedTokenClaims)(nil),                   // 3: granary.node.v1.ScopedTokenClaims
+	(*Grant)(nil),                               // 4: granary.node.v1.Grant
+	(*Reader)(nil),                              // 5: granary.node.v1.Reader
+	(*ChangeGroup)(nil),                         // 6: granary.node.v1.ChangeGroup
+	(*CheckVisible)(nil),                        // 7: granary.node.v1.CheckVisible
+	(*Visible)(nil),                             // 8: granary.node.v1.Visible
+	(*Error)(nil),                               // 9: granary.node.v1.Error
+	(*FieldViolation)(nil),                      // 10: granary.node.v1.FieldViolation
+	(*SourceRef)(nil),                           // 11: granary.node.v1.SourceRef
+	(*AddDocument)(nil),                         // 12: granary.node.v1.AddDocument
+	(*AddDocuments)(nil),                        // 13: granary.node.v1.AddDocuments
+	(*DropFile)(nil),                            // 14: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 15: granary.node.v1.MoveDocument
+	(*AddDocumentResult)(nil),                   // 16: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 17: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 18: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 19: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 20: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 21: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 22: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 23: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 24: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 25: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 26: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 27: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 28: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 29: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 30: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 31: granary.node.v1.KnowledgeBaseCall
+	(*FoundSource)(nil),                         // 32: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 33: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 34: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 35: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 36: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 37: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 38: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 39: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 40: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 41: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 42: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 43: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 44: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 45: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 46: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 47: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 48: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 49: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 50: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 51: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 52: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 53: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 54: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 55: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 56: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 57: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 58: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 59: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 60: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 61: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 62: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 63: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 64: granary.node.v1.ReserveForRestore
+	(*RestoreReservation)(nil),                  // 65: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 66: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 67: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 68: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 69: granary.node.v1.TenantReply
+	(*QueryEmbedding)(nil),                      // 70: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 71: granary.node.v1.SearchPart
+	(*CorpusStatistics)(nil),                    // 72: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 73: granary.node.v1.SearchSurvey
+	(*SearchPageToken)(nil),                     // 74: granary.node.v1.SearchPageToken
+	nil,                                         // 75: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 76: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 77: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 78: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	(*durationpb.Duration)(nil),                 // 79: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 80: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 81: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 82: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 83: granary.v1.Document
+	(*v1.Event)(nil),                            // 84: granary.v1.Event
+	(*v1.Progress)(nil),                         // 85: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 86: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 87: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 88: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 89: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 90: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 91: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 92: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 93: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 94: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 95: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 96: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 97: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 98: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 99: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 100: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 101: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 102: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 103: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 104: granary.v1.SearchRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 105: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 106: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 107: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 108: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 109: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 110: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 111: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 112: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 113: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 114: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 115: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 116: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 117: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 118: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 119: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 120: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 121: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 122: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 123: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 124: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 125: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 126: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 127: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 128: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 129: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 130: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 131: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 132: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 133: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 134: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 135: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 136: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 137: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 138: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 139: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 140: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 141: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 142: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 143: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 144: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 145: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListDocumentsResponse)(nil),            // 146: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 147: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 148: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 149: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 150: granary.v1.SearchResponse
+	(*v1.AccessRule)(nil),                       // 151: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 152: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 153: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 154: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 155: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 156: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 157: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 158: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 159: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 160: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 161: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 162: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 163: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 164: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 165: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 166: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 167: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 168: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 169: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 170: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 171: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 172: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 173: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 174: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 175: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 176: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 177: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 178: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 179: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 180: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 181: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 182: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 183: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 184: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 185: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 186: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 187: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 188: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 189: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 190: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 191: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 192: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 193: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 194: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 195: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 196: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 197: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 198: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 199: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 200: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 201: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 202: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 203: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 204: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 205: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 206: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 207: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 208: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 209: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 210: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 211: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 212: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 213: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 214: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 215: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 216: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 217: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 218: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 219: granary.v1.File
+	(*v1.Tenant)(nil),                           // 220: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 221: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 222: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 223: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 224: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 225: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 226: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 227: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 228: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 229: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 230: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 231: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 232: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 233: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 234: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	72,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
-	3,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
-	1,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
-	4,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
-	4,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	73,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	74,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	70,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
-	9,   // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	72,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	75,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
-	10,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
-	11,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	76,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	75,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	10,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	72,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	74,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	77,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	78,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	71,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	79,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	23,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	75,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	10,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	76,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	80,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	81,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	82,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	83,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	84,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	0,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	69,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	80,  // 33: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	85,  // 34: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	86,  // 35: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	87,  // 36: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	11,  // 37: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	88,  // 38: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	89,  // 39: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	90,  // 40: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	91,  // 41: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	92,  // 42: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	93,  // 43: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	94,  // 44: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	95,  // 45: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	96,  // 46: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	97,  // 47: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	98,  // 48: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	99,  // 49: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	100, // 50: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	101, // 51: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	102, // 52: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	6,   // 53: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	17,  // 54: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	20,  // 55: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	37,  // 56: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	21,  // 57: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	24,  // 58: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	63,  // 59: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	25,  // 60: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	19,  // 61: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	103, // 62: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	104, // 63: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	105, // 64: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	106, // 65: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	107, // 66: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	108, // 67: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	109, // 68: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	110, // 69: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	111, // 70: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	112, // 71: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	113, // 72: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	14,  // 73: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	114, // 74: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	115, // 75: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	116, // 76: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	117, // 77: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	118, // 78: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	26,  // 79: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	119, // 80: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	120, // 81: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	121, // 82: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	122, // 83: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	123, // 84: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	124, // 85: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	27,  // 86: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	125, // 87: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	28,  // 88: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	126, // 89: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	127, // 90: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	32,  // 91: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	34,  // 92: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	128, // 93: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	129, // 94: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	130, // 95: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	16,  // 96: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	131, // 97: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	132, // 98: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	133, // 99: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	134, // 100: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	135, // 101: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	12,  // 102: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	136, // 103: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	13,  // 104: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	137, // 105: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	138, // 106: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	0,   // 107: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	8,   // 108: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	79,  // 109: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	15,  // 110: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	76,  // 111: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	139, // 112: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	140, // 113: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	141, // 114: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	31,  // 115: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	142, // 116: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	143, // 117: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	144, // 118: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	145, // 119: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	146, // 120: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	7,   // 121: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	18,  // 122: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	29,  // 123: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	147, // 124: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	148, // 125: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	149, // 126: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	150, // 127: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	151, // 128: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	152, // 129: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	153, // 130: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	154, // 131: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	81,  // 132: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	155, // 133: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	156, // 134: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	157, // 135: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	158, // 136: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	84,  // 137: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	159, // 138: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	22,  // 139: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	64,  // 140: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	33,  // 141: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	35,  // 142: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	160, // 143: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	161, // 144: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	162, // 145: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	163, // 146: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	164, // 147: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	165, // 148: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	166, // 149: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	167, // 150: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	168, // 151: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	169, // 152: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	170, // 153: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	171, // 154: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	172, // 155: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	38,  // 156: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	173, // 157: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	174, // 158: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	175, // 159: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	172, // 160: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	3,   // 161: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	74,  // 162: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	45,  // 163: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	4,   // 164: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	74,  // 165: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	176, // 166: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	177, // 167: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	49,  // 168: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	74,  // 169: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	74,  // 170: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	72,  // 171: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	72,  // 172: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	0,   // 173: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	178, // 174: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	179, // 175: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	50,  // 176: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	51,  // 177: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	52,  // 178: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	180, // 179: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	20,  // 180: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	43,  // 181: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	48,  // 182: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	47,  // 183: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	181, // 184: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	182, // 185: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	183, // 186: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	184, // 187: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	5,   // 188: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	185, // 189: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	186, // 190: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	187, // 191: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	188, // 192: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	189, // 193: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	190, // 194: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	191, // 195: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	192, // 196: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	193, // 197: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	176, // 198: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	194, // 199: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	195, // 200: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	196, // 201: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	197, // 202: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	198, // 203: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	199, // 204: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	46,  // 205: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	200, // 206: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	53,  // 207: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	201, // 208: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	58,  // 209: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	66,  // 210: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	202, // 211: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	62,  // 212: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	57,  // 213: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	65,  // 214: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	60,  // 215: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	56,  // 216: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	203, // 217: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	40,  // 218: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	204, // 219: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	205, // 220: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	206, // 221: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	207, // 222: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	41,  // 223: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	208, // 224: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	209, // 225: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	210, // 226: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	39,  // 227: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	211, // 228: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	10,  // 229: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	212, // 230: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	170, // 231: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	192, // 232: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	184, // 233: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	8,   // 234: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	74,  // 235: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	72,  // 236: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	8,   // 237: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	213, // 238: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	37,  // 239: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	214, // 240: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	29,  // 241: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	44,  // 242: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	215, // 243: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	216, // 244: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	217, // 245: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	218, // 246: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	219, // 247: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	220, // 248: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	192, // 249: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	221, // 250: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	222, // 251: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	54,  // 252: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	223, // 253: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	59,  // 254: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	67,  // 255: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	224, // 256: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	61,  // 257: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	42,  // 258: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	225, // 259: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	226, // 260: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	227, // 261: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	76,  // 262: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	263, // [263:263] is the sub-list for method output_type
-	263, // [263:263] is the sub-list for method input_type
-	263, // [263:263] is the sub-list for extension type_name
-	263, // [263:263] is the sub-list for extension extendee
-	0,   // [0:263] is the sub-list for field type_name
+	79,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
+	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
+	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
+	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
+	80,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	81,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	75,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
+	79,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	82,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
+	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
+	83,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	82,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	79,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	81,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	84,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	85,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	76,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	86,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	24,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	82,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	83,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	87,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	88,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	89,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	90,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	91,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	70,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	71,  // 33: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	87,  // 34: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	92,  // 35: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	93,  // 36: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	94,  // 37: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	12,  // 38: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	95,  // 39: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	96,  // 40: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	97,  // 41: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	98,  // 42: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	99,  // 43: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	100, // 44: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	101, // 45: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	102, // 46: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	103, // 47: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	104, // 48: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	105, // 49: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	106, // 50: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	107, // 51: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	108, // 52: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	109, // 53: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	7,   // 54: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	18,  // 55: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	21,  // 56: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	38,  // 57: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	22,  // 58: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	25,  // 59: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	64,  // 60: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	26,  // 61: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	20,  // 62: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	110, // 63: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	111, // 64: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	112, // 65: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	113, // 66: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	114, // 67: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	115, // 68: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	116, // 69: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	117, // 70: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	118, // 71: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	119, // 72: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	120, // 73: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	15,  // 74: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	121, // 75: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	122, // 76: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	123, // 77: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	124, // 78: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	125, // 79: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	27,  // 80: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	126, // 81: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	127, // 82: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	128, // 83: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	129, // 84: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	130, // 85: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	131, // 86: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	28,  // 87: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	132, // 88: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	29,  // 89: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	133, // 90: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	134, // 91: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	33,  // 92: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	35,  // 93: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	135, // 94: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	136, // 95: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	137, // 96: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	17,  // 97: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	138, // 98: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	139, // 99: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	140, // 100: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	141, // 101: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	142, // 102: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 103: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	143, // 104: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	14,  // 105: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	144, // 106: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	145, // 107: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	1,   // 108: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	73,  // 109: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	9,   // 110: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	86,  // 111: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	16,  // 112: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	83,  // 113: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	146, // 114: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	147, // 115: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	148, // 116: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	32,  // 117: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	149, // 118: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	150, // 119: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	151, // 120: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	152, // 121: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	153, // 122: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 123: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	19,  // 124: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	30,  // 125: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	154, // 126: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	155, // 127: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	156, // 128: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	157, // 129: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	158, // 130: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	159, // 131: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	160, // 132: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	161, // 133: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	88,  // 134: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	162, // 135: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	163, // 136: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	164, // 137: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	165, // 138: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	91,  // 139: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	166, // 140: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	23,  // 141: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	65,  // 142: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	34,  // 143: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	36,  // 144: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	167, // 145: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	168, // 146: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	169, // 147: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	170, // 148: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	171, // 149: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	172, // 150: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	173, // 151: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	174, // 152: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	175, // 153: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	176, // 154: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	177, // 155: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	178, // 156: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	179, // 157: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	39,  // 158: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	180, // 159: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	181, // 160: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	182, // 161: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	179, // 162: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 163: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	81,  // 164: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	46,  // 165: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 166: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	81,  // 167: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	183, // 168: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	184, // 169: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	50,  // 170: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	81,  // 171: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	81,  // 172: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	79,  // 173: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	79,  // 174: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 175: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	185, // 176: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	186, // 177: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	51,  // 178: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	52,  // 179: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	53,  // 180: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	187, // 181: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	21,  // 182: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	44,  // 183: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	49,  // 184: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	48,  // 185: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	188, // 186: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	189, // 187: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	190, // 188: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	191, // 189: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 190: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	192, // 191: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	193, // 192: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	194, // 193: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	195, // 194: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	196, // 195: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	197, // 196: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	198, // 197: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	199, // 198: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	200, // 199: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	183, // 200: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	201, // 201: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	202, // 202: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	203, // 203: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	204, // 204: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	205, // 205: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	206, // 206: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	47,  // 207: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	207, // 208: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	54,  // 209: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	208, // 210: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	59,  // 211: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	67,  // 212: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	209, // 213: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	63,  // 214: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	58,  // 215: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	66,  // 216: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	61,  // 217: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	57,  // 218: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	210, // 219: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	41,  // 220: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	211, // 221: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	212, // 222: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	213, // 223: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	214, // 224: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	42,  // 225: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	215, // 226: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	216, // 227: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	217, // 228: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	40,  // 229: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	218, // 230: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 231: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	219, // 232: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	177, // 233: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	199, // 234: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	191, // 235: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 236: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	81,  // 237: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	79,  // 238: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 239: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	220, // 240: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	38,  // 241: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	221, // 242: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	30,  // 243: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	45,  // 244: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	222, // 245: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	223, // 246: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	224, // 247: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	225, // 248: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	226, // 249: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	227, // 250: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	199, // 251: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	228, // 252: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	229, // 253: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	55,  // 254: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	230, // 255: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	60,  // 256: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	68,  // 257: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	231, // 258: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	62,  // 259: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	43,  // 260: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	232, // 261: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	233, // 262: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	234, // 263: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 264: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	72,  // 265: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	77,  // 266: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	72,  // 267: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	78,  // 268: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	70,  // 269: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	83,  // 270: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	271, // [271:271] is the sub-list for method output_type
+	271, // [271:271] is the sub-list for method input_type
+	271, // [271:271] is the sub-list for extension type_name
+	271, // [271:271] is the sub-list for extension extendee
+	0,   // [0:271] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -9375,13 +9814,14 @@ func file_granary_node_v1_node_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   72,
+			NumEnums:      1,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_granary_node_v1_node_proto_goTypes,
 		DependencyIndexes: file_granary_node_v1_node_proto_depIdxs,
+		EnumInfos:         file_granary_node_v1_node_proto_enumTypes,
 		MessageInfos:      file_granary_node_v1_node_proto_msgTypes,
 	}.Build()
 	File_granary_node_v1_node_proto = out.File

@@ -72,9 +72,10 @@ var (
 
 // SearchServiceClient is a client for the granary.v1.SearchService service.
 type SearchServiceClient interface {
-	// Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
-	// chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
+	// Searches one or several knowledge bases with hybrid, semantic or keyword search. Returns the
+	// best-matching chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+	// (FILTER_INVALID, QUERY_EMPTY, PAGE_TOKEN_INVALID),
+	// FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
 	// Runs a search and returns its query plan and timings instead of its hits. It counts as a search
 	// and always bypasses the cache. Errors: those of Search.
@@ -96,9 +97,10 @@ func NewSearchServiceClient(client *connect.Client) SearchServiceClient {
 
 // SearchServiceHandler is an implementation of the granary.v1.SearchService service.
 type SearchServiceHandler interface {
-	// Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
-	// chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-	// QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
+	// Searches one or several knowledge bases with hybrid, semantic or keyword search. Returns the
+	// best-matching chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+	// (FILTER_INVALID, QUERY_EMPTY, PAGE_TOKEN_INVALID),
+	// FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
 	// Runs a search and returns its query plan and timings instead of its hits. It counts as a search
 	// and always bypasses the cache. Errors: those of Search.

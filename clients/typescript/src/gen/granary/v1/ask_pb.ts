@@ -8,7 +8,7 @@ import type { EndUser } from "./access_rule_pb.js";
 import { file_granary_v1_access_rule } from "./access_rule_pb.js";
 import type { RetrievalConfig } from "./config_pb.js";
 import { file_granary_v1_config } from "./config_pb.js";
-import type { SearchResponse } from "./search_pb.js";
+import type { SearchResponse, SearchTarget } from "./search_pb.js";
 import { file_granary_v1_search } from "./search_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -16,14 +16,14 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/ask.proto.
  */
 export const file_granary_v1_ask: GenFile = /*@__PURE__*/
-  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSKoAgoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxIOCgZmaWx0ZXIYBCABKAkSFAoMbWluX3JldmlzaW9uGAUgASgDEiEKB2hpc3RvcnkYBiADKAsyEC5ncmFuYXJ5LnYxLlR1cm4SDQoFc3R5bGUYByABKAkSEgoKbWF4X3Rva2VucxgIIAEoBRIWCg5hbGxvd19kb3VidGZ1bBgJIAEoCBIWCg5hc19vZl9yZXZpc2lvbhgKIAEoAxIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIigKBFR1cm4SEAoIcXVlc3Rpb24YASABKAkSDgoGYW5zd2VyGAIgASgJIpoBCgtBc2tSZXNwb25zZRIrCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2VIABIwCglzdGF0ZW1lbnQYAiABKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudEgAEiQKA2VuZBgDIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kSABCBgoEaXRlbSJZCg9BbnN3ZXJTdGF0ZW1lbnQSDAoEdGV4dBgBIAEoCRInCgljaXRhdGlvbnMYAiADKAsyFC5ncmFuYXJ5LnYxLkNpdGF0aW9uEg8KB3VuY2l0ZWQYAyABKAgiZAoIQ2l0YXRpb24SCwoDaGl0GAEgASgFEhAKCGRvY3VtZW50GAIgASgJEg8KB3ZlcnNpb24YAyABKAMSDQoFc3RhcnQYBCABKAMSCwoDZW5kGAUgASgDEgwKBHBhZ2UYBiABKAUilwEKCUFuc3dlckVuZBIqCgdvdXRjb21lGAEgASgOMhkuZ3JhbmFyeS52MS5BbnN3ZXJPdXRjb21lEg8KB21lc3NhZ2UYAiABKAkSEQoJY3V0X3Nob3J0GAMgASgIEg0KBW1vZGVsGAQgASgJEhQKDGlucHV0X3Rva2VucxgFIAEoAxIVCg1vdXRwdXRfdG9rZW5zGAYgASgDKoYBCg1BbnN3ZXJPdXRjb21lEh4KGkFOU1dFUl9PVVRDT01FX1VOU1BFQ0lGSUVEEAASGwoXQU5TV0VSX09VVENPTUVfQU5TV0VSRUQQARIcChhBTlNXRVJfT1VUQ09NRV9OT1RfRk9VTkQQAhIaChZBTlNXRVJfT1VUQ09NRV9VTkNJVEVEEAMyRgoKQXNrU2VydmljZRI4CgNBc2sSFi5ncmFuYXJ5LnYxLkFza1JlcXVlc3QaFy5ncmFuYXJ5LnYxLkFza1Jlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_search]);
+  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSLbAgoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxIOCgZmaWx0ZXIYBCABKAkSFAoMbWluX3JldmlzaW9uGAUgASgDEiEKB2hpc3RvcnkYBiADKAsyEC5ncmFuYXJ5LnYxLlR1cm4SDQoFc3R5bGUYByABKAkSEgoKbWF4X3Rva2VucxgIIAEoBRIWCg5hbGxvd19kb3VidGZ1bBgJIAEoCBIWCg5hc19vZl9yZXZpc2lvbhgKIAEoAxIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0IigKBFR1cm4SEAoIcXVlc3Rpb24YASABKAkSDgoGYW5zd2VyGAIgASgJIpoBCgtBc2tSZXNwb25zZRIrCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2VIABIwCglzdGF0ZW1lbnQYAiABKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudEgAEiQKA2VuZBgDIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kSABCBgoEaXRlbSJZCg9BbnN3ZXJTdGF0ZW1lbnQSDAoEdGV4dBgBIAEoCRInCgljaXRhdGlvbnMYAiADKAsyFC5ncmFuYXJ5LnYxLkNpdGF0aW9uEg8KB3VuY2l0ZWQYAyABKAgiZAoIQ2l0YXRpb24SCwoDaGl0GAEgASgFEhAKCGRvY3VtZW50GAIgASgJEg8KB3ZlcnNpb24YAyABKAMSDQoFc3RhcnQYBCABKAMSCwoDZW5kGAUgASgDEgwKBHBhZ2UYBiABKAUilwEKCUFuc3dlckVuZBIqCgdvdXRjb21lGAEgASgOMhkuZ3JhbmFyeS52MS5BbnN3ZXJPdXRjb21lEg8KB21lc3NhZ2UYAiABKAkSEQoJY3V0X3Nob3J0GAMgASgIEg0KBW1vZGVsGAQgASgJEhQKDGlucHV0X3Rva2VucxgFIAEoAxIVCg1vdXRwdXRfdG9rZW5zGAYgASgDKoYBCg1BbnN3ZXJPdXRjb21lEh4KGkFOU1dFUl9PVVRDT01FX1VOU1BFQ0lGSUVEEAASGwoXQU5TV0VSX09VVENPTUVfQU5TV0VSRUQQARIcChhBTlNXRVJfT1VUQ09NRV9OT1RfRk9VTkQQAhIaChZBTlNXRVJfT1VUQ09NRV9VTkNJVEVEEAMyRgoKQXNrU2VydmljZRI4CgNBc2sSFi5ncmFuYXJ5LnYxLkFza1JlcXVlc3QaFy5ncmFuYXJ5LnYxLkFza1Jlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_search]);
 
 /**
  * @generated from message granary.v1.AskRequest
  */
 export type AskRequest = Message<"granary.v1.AskRequest"> & {
   /**
-   * Format: knowledgeBases/{id} or {id}.
+   * Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -99,6 +99,13 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
    * @generated from field: granary.v1.EndUser as_user = 50;
    */
   asUser?: EndUser;
+
+  /**
+   * Answers from up to 16 knowledge bases, as in SearchRequest.
+   *
+   * @generated from field: repeated granary.v1.SearchTarget knowledge_bases = 110;
+   */
+  knowledgeBases: SearchTarget[];
 };
 
 /**

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/search.proto.
  */
 export const file_granary_v1_search: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSL1AQoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCCAoGX2NodW5rImkKE0dpdmVGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJgoIZmVlZGJhY2sYAiABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhIKCnJlcXVlc3RfaWQYAyABKAkiPgoUR2l2ZUZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrInwKE0xpc3RGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSJgoEa2luZBgEIAEoDjIYLmdyYW5hcnkudjEuRmVlZGJhY2tLaW5kIlcKFExpc3RGZWVkYmFja1Jlc3BvbnNlEiYKCGZlZWRiYWNrGAEgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiuQIKDVNlYXJjaFJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFcXVlcnkYAiABKAkSLgoJcmV0cmlldmFsGAMgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDgoGZmlsdGVyGAQgASgJEhQKDG1pbl9yZXZpc2lvbhgFIAEoAxIPCgdleHBsYWluGAYgASgIEhAKCGxhbmd1YWdlGAcgASgJEhMKC2FsbG93X3N0YWxlGAggASgIEhIKCm5laWdoYm91cnMYCSABKAUSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSEgoKZ2VuZXJhdGlvbhgLIAEoAxINCgV0cmlhbBgMIAEoCBIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIvECCg5TZWFyY2hSZXNwb25zZRIdCgRoaXRzGAEgAygLMg8uZ3JhbmFyeS52MS5IaXQSEAoIcmV2aXNpb24YAiABKAMSLAoHYXBwbGllZBgDIAEoCzIbLmdyYW5hcnkudjEuRWZmZWN0aXZlQ29uZmlnEhUKDWZhbGxiYWNrX3VzZWQYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRIkCgdleHBsYWluGAYgASgLMhMuZ3JhbmFyeS52MS5FeHBsYWluEg0KBXN0YWxlGAcgASgIEjEKCm9uX3RoZV93YXkYCCABKAsyHS5ncmFuYXJ5LnYxLkRvY3VtZW50c09uVGhlV2F5EhAKCGRvdWJ0ZnVsGAkgASgIEhgKEGN1cnJlbnRfcmV2aXNpb24YCiABKAMSKwoLY29ycmVjdGlvbnMYDiADKAsyFi5ncmFuYXJ5LnYxLkNvcnJlY3Rpb24SFwoPY29ycmVjdGVkX3F1ZXJ5GA8gASgJIjEKCkNvcnJlY3Rpb24SEAoIb3JpZ2luYWwYASABKAkSEQoJY29ycmVjdGVkGAIgASgJItkBChVFeHBsYWluU2VhcmNoUmVzcG9uc2USJAoHZXhwbGFpbhgBIAEoCzITLmdyYW5hcnkudjEuRXhwbGFpbhIQCghyZXZpc2lvbhgCIAEoAxIsCgdhcHBsaWVkGAMgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSFQoNZmFsbGJhY2tfdXNlZBgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEg0KBXN0YWxlGAYgASgIEhAKCGRvdWJ0ZnVsGAcgASgIEhEKCWhpdF9jb3VudBgIIAEoBSI+ChFEb2N1bWVudHNPblRoZVdheRIRCglub3RfZm91bmQYASABKAUSFgoOZm91bmRfYnlfd29yZHMYAiABKAUilwUKA0hpdBIQCghkb2N1bWVudBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxINCgV0aXRsZRgEIAEoCRINCgVjaHVuaxgFIAEoBRIMCgR0ZXh0GAYgASgJEg0KBXNjb3JlGAcgASgBEiUKBXBhcnRzGAggASgLMhYuZ3JhbmFyeS52MS5TY29yZVBhcnRzEhAKCGhlYWRpbmdzGAkgAygJEg0KBXN0YXJ0GAogASgDEgsKA2VuZBgLIAEoAxIMCgRwYWdlGAwgASgFEiUKCmhpZ2hsaWdodHMYDSADKAsyES5ncmFuYXJ5LnYxLlJhbmdlEhAKCGxhbmd1YWdlGA4gASgJEhIKCm1lZGlhX3R5cGUYDyABKAkSLwoIbWV0YWRhdGEYECADKAsyHS5ncmFuYXJ5LnYxLkhpdC5NZXRhZGF0YUVudHJ5EhIKCnNvdXJjZV91cmwYESABKAkSOgoOdHlwZWRfbWV0YWRhdGEYEiADKAsyIi5ncmFuYXJ5LnYxLkhpdC5UeXBlZE1ldGFkYXRhRW50cnkSDgoGb3JpZ2luGBMgASgJEhQKDHNuaXBwZXRfaHRtbBgUIAEoCRIhCgZiZWZvcmUYFSADKAsyES5ncmFuYXJ5LnYxLkNodW5rEiAKBWFmdGVyGBYgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEiTwoKU2NvcmVQYXJ0cxIMCgRibTI1GAEgASgBEg8KB2tleXdvcmQYAiABKAESDgoGdmVjdG9yGAMgASgBEhIKCmhhc192ZWN0b3IYBCABKAgiIwoFUmFuZ2USDQoFc3RhcnQYASABKAUSCwoDZW5kGAIgASgFItsBCgdFeHBsYWluEgwKBHBsYW4YASABKAkSDgoGcmVhc29uGAIgASgJEiYKBXN0ZXBzGAMgAygLMhcuZ3JhbmFyeS52MS5FeHBsYWluU3RlcBIOCgZjaHVua3MYBCABKAMSEQoJZG9jdW1lbnRzGAUgASgDEhcKD2VsaWdpYmxlX2NodW5rcxgGIAEoAxISCgpjYW5kaWRhdGVzGAcgASgDEg0KBXRlcm1zGAggAygJEgwKBG5vZGUYCSABKAkSEAoIbGFuZ3VhZ2UYCiABKAkSCwoDd2F5GAsgASgJIlQKC0V4cGxhaW5TdGVwEgwKBG5hbWUYASABKAkSJwoEdG9vaxgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZkZXRhaWwYAyABKAkqegoMRmVlZGJhY2tLaW5kEh0KGUZFRURCQUNLX0tJTkRfVU5TUEVDSUZJRUQQABIXChNGRUVEQkFDS19LSU5EX1JJR0hUEAESFwoTRkVFREJBQ0tfS0lORF9XUk9ORxACEhkKFUZFRURCQUNLX0tJTkRfTUlTU0lORxADMtkCCg1TZWFyY2hTZXJ2aWNlEkQKBlNlYXJjaBIZLmdyYW5hcnkudjEuU2VhcmNoUmVxdWVzdBoaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2UiA5ACARJSCg1FeHBsYWluU2VhcmNoEhkuZ3JhbmFyeS52MS5TZWFyY2hSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBsYWluU2VhcmNoUmVzcG9uc2UiA5ACARJWCgxHaXZlRmVlZGJhY2sSHy5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1Jlc3BvbnNlIgOQAgISVgoMTGlzdEZlZWRiYWNrEh8uZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXF1ZXN0GiAuZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_document]);
+  fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSL1AQoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCCAoGX2NodW5rImkKE0dpdmVGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJgoIZmVlZGJhY2sYAiABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhIKCnJlcXVlc3RfaWQYAyABKAkiPgoUR2l2ZUZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrInwKE0xpc3RGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSJgoEa2luZBgEIAEoDjIYLmdyYW5hcnkudjEuRmVlZGJhY2tLaW5kIlcKFExpc3RGZWVkYmFja1Jlc3BvbnNlEiYKCGZlZWRiYWNrGAEgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikwMKDVNlYXJjaFJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFcXVlcnkYAiABKAkSLgoJcmV0cmlldmFsGAMgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDgoGZmlsdGVyGAQgASgJEhQKDG1pbl9yZXZpc2lvbhgFIAEoAxIPCgdleHBsYWluGAYgASgIEhAKCGxhbmd1YWdlGAcgASgJEhMKC2FsbG93X3N0YWxlGAggASgIEhIKCm5laWdoYm91cnMYCSABKAUSFgoOYXNfb2ZfcmV2aXNpb24YCiABKAMSEgoKZ2VuZXJhdGlvbhgLIAEoAxINCgV0cmlhbBgMIAEoCBIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0EhEKCXBhZ2Vfc2l6ZRhvIAEoBRISCgpwYWdlX3Rva2VuGHAgASgJIlwKDFNlYXJjaFRhcmdldBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRITCgZ3ZWlnaHQYAiABKAFIAIgBARIUCgxtaW5fcmV2aXNpb24YAyABKANCCQoHX3dlaWdodCJuChVTZWFyY2hlZEtub3dsZWRnZUJhc2USFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEAoIcmV2aXNpb24YAiABKAMSFAoMZXJyb3JfcmVhc29uGAMgASgJEhUKDWVycm9yX21lc3NhZ2UYBCABKAkixgMKDlNlYXJjaFJlc3BvbnNlEh0KBGhpdHMYASADKAsyDy5ncmFuYXJ5LnYxLkhpdBIQCghyZXZpc2lvbhgCIAEoAxIsCgdhcHBsaWVkGAMgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSFQoNZmFsbGJhY2tfdXNlZBgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiQKB2V4cGxhaW4YBiABKAsyEy5ncmFuYXJ5LnYxLkV4cGxhaW4SDQoFc3RhbGUYByABKAgSMQoKb25fdGhlX3dheRgIIAEoCzIdLmdyYW5hcnkudjEuRG9jdW1lbnRzT25UaGVXYXkSEAoIZG91YnRmdWwYCSABKAgSGAoQY3VycmVudF9yZXZpc2lvbhgKIAEoAxIrCgtjb3JyZWN0aW9ucxgOIAMoCzIWLmdyYW5hcnkudjEuQ29ycmVjdGlvbhIXCg9jb3JyZWN0ZWRfcXVlcnkYDyABKAkSOgoPa25vd2xlZGdlX2Jhc2VzGG4gAygLMiEuZ3JhbmFyeS52MS5TZWFyY2hlZEtub3dsZWRnZUJhc2USFwoPbmV4dF9wYWdlX3Rva2VuGG8gASgJIjEKCkNvcnJlY3Rpb24SEAoIb3JpZ2luYWwYASABKAkSEQoJY29ycmVjdGVkGAIgASgJItkBChVFeHBsYWluU2VhcmNoUmVzcG9uc2USJAoHZXhwbGFpbhgBIAEoCzITLmdyYW5hcnkudjEuRXhwbGFpbhIQCghyZXZpc2lvbhgCIAEoAxIsCgdhcHBsaWVkGAMgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSFQoNZmFsbGJhY2tfdXNlZBgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEg0KBXN0YWxlGAYgASgIEhAKCGRvdWJ0ZnVsGAcgASgIEhEKCWhpdF9jb3VudBgIIAEoBSI+ChFEb2N1bWVudHNPblRoZVdheRIRCglub3RfZm91bmQYASABKAUSFgoOZm91bmRfYnlfd29yZHMYAiABKAUiygUKA0hpdBIQCghkb2N1bWVudBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxINCgV0aXRsZRgEIAEoCRINCgVjaHVuaxgFIAEoBRIMCgR0ZXh0GAYgASgJEg0KBXNjb3JlGAcgASgBEiUKBXBhcnRzGAggASgLMhYuZ3JhbmFyeS52MS5TY29yZVBhcnRzEhAKCGhlYWRpbmdzGAkgAygJEg0KBXN0YXJ0GAogASgDEgsKA2VuZBgLIAEoAxIMCgRwYWdlGAwgASgFEiUKCmhpZ2hsaWdodHMYDSADKAsyES5ncmFuYXJ5LnYxLlJhbmdlEhAKCGxhbmd1YWdlGA4gASgJEhIKCm1lZGlhX3R5cGUYDyABKAkSLwoIbWV0YWRhdGEYECADKAsyHS5ncmFuYXJ5LnYxLkhpdC5NZXRhZGF0YUVudHJ5EhIKCnNvdXJjZV91cmwYESABKAkSOgoOdHlwZWRfbWV0YWRhdGEYEiADKAsyIi5ncmFuYXJ5LnYxLkhpdC5UeXBlZE1ldGFkYXRhRW50cnkSDgoGb3JpZ2luGBMgASgJEhQKDHNuaXBwZXRfaHRtbBgUIAEoCRIhCgZiZWZvcmUYFSADKAsyES5ncmFuYXJ5LnYxLkNodW5rEiAKBWFmdGVyGBYgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxIxCg1kb2N1bWVudF90aW1lGG4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEikQEKClNjb3JlUGFydHMSDAoEYm0yNRgBIAEoARIPCgdrZXl3b3JkGAIgASgBEg4KBnZlY3RvchgDIAEoARISCgpoYXNfdmVjdG9yGAQgASgIEhQKB3JlY2VuY3kYbiABKAFIAIgBARITCgZ3ZWlnaHQYbyABKAFIAYgBAUIKCghfcmVjZW5jeUIJCgdfd2VpZ2h0IiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgFEgsKA2VuZBgCIAEoBSLbAQoHRXhwbGFpbhIMCgRwbGFuGAEgASgJEg4KBnJlYXNvbhgCIAEoCRImCgVzdGVwcxgDIAMoCzIXLmdyYW5hcnkudjEuRXhwbGFpblN0ZXASDgoGY2h1bmtzGAQgASgDEhEKCWRvY3VtZW50cxgFIAEoAxIXCg9lbGlnaWJsZV9jaHVua3MYBiABKAMSEgoKY2FuZGlkYXRlcxgHIAEoAxINCgV0ZXJtcxgIIAMoCRIMCgRub2RlGAkgASgJEhAKCGxhbmd1YWdlGAogASgJEgsKA3dheRgLIAEoCSJUCgtFeHBsYWluU3RlcBIMCgRuYW1lGAEgASgJEicKBHRvb2sYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDgoGZGV0YWlsGAMgASgJKnoKDEZlZWRiYWNrS2luZBIdChlGRUVEQkFDS19LSU5EX1VOU1BFQ0lGSUVEEAASFwoTRkVFREJBQ0tfS0lORF9SSUdIVBABEhcKE0ZFRURCQUNLX0tJTkRfV1JPTkcQAhIZChVGRUVEQkFDS19LSU5EX01JU1NJTkcQAzLZAgoNU2VhcmNoU2VydmljZRJECgZTZWFyY2gSGS5ncmFuYXJ5LnYxLlNlYXJjaFJlcXVlc3QaGi5ncmFuYXJ5LnYxLlNlYXJjaFJlc3BvbnNlIgOQAgESUgoNRXhwbGFpblNlYXJjaBIZLmdyYW5hcnkudjEuU2VhcmNoUmVxdWVzdBohLmdyYW5hcnkudjEuRXhwbGFpblNlYXJjaFJlc3BvbnNlIgOQAgESVgoMR2l2ZUZlZWRiYWNrEh8uZ3JhbmFyeS52MS5HaXZlRmVlZGJhY2tSZXF1ZXN0GiAuZ3JhbmFyeS52MS5HaXZlRmVlZGJhY2tSZXNwb25zZSIDkAICElYKDExpc3RGZWVkYmFjaxIfLmdyYW5hcnkudjEuTGlzdEZlZWRiYWNrUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdEZlZWRiYWNrUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_document]);
 
 /**
  * Relevance feedback on a search (identified by query or search_id), a document, or both.
@@ -216,7 +216,7 @@ export const ListFeedbackResponseSchema: GenMessage<ListFeedbackResponse> = /*@_
  */
 export type SearchRequest = Message<"granary.v1.SearchRequest"> & {
   /**
-   * Format: knowledgeBases/{id} or {id}.
+   * Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
    *
    * @generated from field: string knowledge_base = 1;
    */
@@ -313,6 +313,29 @@ export type SearchRequest = Message<"granary.v1.SearchRequest"> & {
    * @generated from field: granary.v1.EndUser as_user = 50;
    */
   asUser?: EndUser;
+
+  /**
+   * Searches up to 16 knowledge bases as one, instead of knowledge_base. Cannot be combined with
+   * min_revision, as_of_revision or generation.
+   *
+   * @generated from field: repeated granary.v1.SearchTarget knowledge_bases = 110;
+   */
+  knowledgeBases: SearchTarget[];
+
+  /**
+   * Turns on paging: the number of hits per page, which replaces retrieval.top_n. Paging ends after
+   * 500 hits.
+   *
+   * @generated from field: int32 page_size = 111;
+   */
+  pageSize: number;
+
+  /**
+   * The next_page_token of the previous page. The query, filter and knowledge bases must not change.
+   *
+   * @generated from field: string page_token = 112;
+   */
+  pageToken: string;
 };
 
 /**
@@ -321,6 +344,81 @@ export type SearchRequest = Message<"granary.v1.SearchRequest"> & {
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
   messageDesc(file_granary_v1_search, 5);
+
+/**
+ * One of several knowledge bases that are searched together.
+ *
+ * @generated from message granary.v1.SearchTarget
+ */
+export type SearchTarget = Message<"granary.v1.SearchTarget"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Multiplies the scores of its hits, relative to the largest weight of the request. Default: 1.
+   *
+   * @generated from field: optional double weight = 2;
+   */
+  weight?: number;
+
+  /**
+   * Waits until this knowledge base has reached the revision, as SearchRequest.min_revision does.
+   *
+   * @generated from field: int64 min_revision = 3;
+   */
+  minRevision: bigint;
+};
+
+/**
+ * Describes the message granary.v1.SearchTarget.
+ * Use `create(SearchTargetSchema)` to create a new message.
+ */
+export const SearchTargetSchema: GenMessage<SearchTarget> = /*@__PURE__*/
+  messageDesc(file_granary_v1_search, 6);
+
+/**
+ * The outcome of a search in one of several knowledge bases.
+ *
+ * @generated from message granary.v1.SearchedKnowledgeBase
+ */
+export type SearchedKnowledgeBase = Message<"granary.v1.SearchedKnowledgeBase"> & {
+  /**
+   * Format: knowledgeBases/{id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * The revision that was searched. 0 if the search failed.
+   *
+   * @generated from field: int64 revision = 2;
+   */
+  revision: bigint;
+
+  /**
+   * Why the search failed, for example KNOWLEDGE_BASE_NOT_FOUND. Empty if it succeeded.
+   *
+   * @generated from field: string error_reason = 3;
+   */
+  errorReason: string;
+
+  /**
+   * @generated from field: string error_message = 4;
+   */
+  errorMessage: string;
+};
+
+/**
+ * Describes the message granary.v1.SearchedKnowledgeBase.
+ * Use `create(SearchedKnowledgeBaseSchema)` to create a new message.
+ */
+export const SearchedKnowledgeBaseSchema: GenMessage<SearchedKnowledgeBase> = /*@__PURE__*/
+  messageDesc(file_granary_v1_search, 7);
 
 /**
  * @generated from message granary.v1.SearchResponse
@@ -334,7 +432,7 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
   hits: Hit[];
 
   /**
-   * The knowledge base revision that was searched.
+   * The knowledge base revision that was searched. 0 if the request sets knowledge_bases.
    *
    * @generated from field: int64 revision = 2;
    */
@@ -411,6 +509,21 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
    * @generated from field: string corrected_query = 15;
    */
   correctedQuery: string;
+
+  /**
+   * The outcome for each of the request's knowledge_bases, in the same order. The call fails only if
+   * all of them fail.
+   *
+   * @generated from field: repeated granary.v1.SearchedKnowledgeBase knowledge_bases = 110;
+   */
+  knowledgeBases: SearchedKnowledgeBase[];
+
+  /**
+   * With page_size only: the token for the next page. Empty on the last page.
+   *
+   * @generated from field: string next_page_token = 111;
+   */
+  nextPageToken: string;
 };
 
 /**
@@ -418,7 +531,7 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 6);
+  messageDesc(file_granary_v1_search, 8);
 
 /**
  * A misspelled word of a query, and the word that was searched instead.
@@ -442,7 +555,7 @@ export type Correction = Message<"granary.v1.Correction"> & {
  * Use `create(CorrectionSchema)` to create a new message.
  */
 export const CorrectionSchema: GenMessage<Correction> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 7);
+  messageDesc(file_granary_v1_search, 9);
 
 /**
  * The query plan of a search. All fields except hit_count are the same as in SearchResponse.
@@ -498,7 +611,7 @@ export type ExplainSearchResponse = Message<"granary.v1.ExplainSearchResponse"> 
  * Use `create(ExplainSearchResponseSchema)` to create a new message.
  */
 export const ExplainSearchResponseSchema: GenMessage<ExplainSearchResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 8);
+  messageDesc(file_granary_v1_search, 10);
 
 /**
  * Counts of pending documents: those that are queued or being processed. Failed documents are not
@@ -528,7 +641,7 @@ export type DocumentsOnTheWay = Message<"granary.v1.DocumentsOnTheWay"> & {
  * Use `create(DocumentsOnTheWaySchema)` to create a new message.
  */
 export const DocumentsOnTheWaySchema: GenMessage<DocumentsOnTheWay> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 9);
+  messageDesc(file_granary_v1_search, 11);
 
 /**
  * A search result: a chunk that matches the query.
@@ -671,6 +784,13 @@ export type Hit = Message<"granary.v1.Hit"> & {
    * @generated from field: repeated granary.v1.Chunk after = 22;
    */
   after: Chunk[];
+
+  /**
+   * The document's date: the metadata value that retrieval.date_key names, or else as in Document.
+   *
+   * @generated from field: google.protobuf.Timestamp document_time = 110;
+   */
+  documentTime?: Timestamp;
 };
 
 /**
@@ -678,7 +798,7 @@ export type Hit = Message<"granary.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 10);
+  messageDesc(file_granary_v1_search, 12);
 
 /**
  * @generated from message granary.v1.ScoreParts
@@ -709,6 +829,20 @@ export type ScoreParts = Message<"granary.v1.ScoreParts"> & {
    * @generated from field: bool has_vector = 4;
    */
   hasVector: boolean;
+
+  /**
+   * The factor by which the document's date changed the score. Unset if dates played no part.
+   *
+   * @generated from field: optional double recency = 110;
+   */
+  recency?: number;
+
+  /**
+   * The factor from the weight of the hit's knowledge base. Unset if it is 1.
+   *
+   * @generated from field: optional double weight = 111;
+   */
+  weight?: number;
 };
 
 /**
@@ -716,7 +850,7 @@ export type ScoreParts = Message<"granary.v1.ScoreParts"> & {
  * Use `create(ScorePartsSchema)` to create a new message.
  */
 export const ScorePartsSchema: GenMessage<ScoreParts> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 11);
+  messageDesc(file_granary_v1_search, 13);
 
 /**
  * @generated from message granary.v1.Range
@@ -738,7 +872,7 @@ export type Range = Message<"granary.v1.Range"> & {
  * Use `create(RangeSchema)` to create a new message.
  */
 export const RangeSchema: GenMessage<Range> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 12);
+  messageDesc(file_granary_v1_search, 14);
 
 /**
  * The query plan and timings of a search.
@@ -823,7 +957,7 @@ export type Explain = Message<"granary.v1.Explain"> & {
  * Use `create(ExplainSchema)` to create a new message.
  */
 export const ExplainSchema: GenMessage<Explain> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 13);
+  messageDesc(file_granary_v1_search, 15);
 
 /**
  * @generated from message granary.v1.ExplainStep
@@ -850,7 +984,7 @@ export type ExplainStep = Message<"granary.v1.ExplainStep"> & {
  * Use `create(ExplainStepSchema)` to create a new message.
  */
 export const ExplainStepSchema: GenMessage<ExplainStep> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 14);
+  messageDesc(file_granary_v1_search, 16);
 
 /**
  * A user's verdict on a search result.
@@ -894,9 +1028,10 @@ export const FeedbackKindSchema: GenEnum<FeedbackKind> = /*@__PURE__*/
  */
 export const SearchService: GenService<{
   /**
-   * Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
-   * chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-   * QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
+   * Searches one or several knowledge bases with hybrid, semantic or keyword search. Returns the
+   * best-matching chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+   * (FILTER_INVALID, QUERY_EMPTY, PAGE_TOKEN_INVALID),
+   * FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
    *
    * @generated from rpc granary.v1.SearchService.Search
    */
