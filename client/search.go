@@ -13,20 +13,30 @@ import (
 // use 1 to treat them alike. Settings that the request omits come from the first id in alphabetical order. A
 // knowledge base that fails is named in the response's KnowledgeBases.
 func (c *Client) Search(ctx context.Context, kbs map[string]float64, query string, edit ...func(*granaryv1.SearchRequest)) (*granaryv1.SearchResponse, error) {
-	request := &granaryv1.SearchRequest{Query: query, KnowledgeBases: Targets(kbs)}
+	request := &granaryv1.SearchRequest{Query: query, KnowledgeBases: targets(kbs)}
 	for _, change := range edit {
 		change(request)
 	}
 	return Call(ctx, c.search.Search, request)
 }
 
-// Targets converts knowledge base ids with weights for the field KnowledgeBases of a request.
-func Targets(kbs map[string]float64) (targets []*granaryv1.SearchTarget) {
+// Also is an edit function for [KB.Ask] that adds other knowledge bases, with weights as in [Client.Search].
+// The one that is asked has the weight 1.
+func Also(kbs map[string]float64) func(*granaryv1.AskRequest) {
+	return func(r *granaryv1.AskRequest) {
+		if r.GetKnowledgeBase() != "" {
+			r.KnowledgeBase, r.KnowledgeBases = "", []*granaryv1.SearchTarget{{KnowledgeBase: r.GetKnowledgeBase()}}
+		}
+		r.KnowledgeBases = append(r.KnowledgeBases, targets(kbs)...)
+	}
+}
+
+func targets(kbs map[string]float64) (out []*granaryv1.SearchTarget) {
 	for _, id := range slices.Sorted(maps.Keys(kbs)) {
 		weight := kbs[id]
-		targets = append(targets, &granaryv1.SearchTarget{KnowledgeBase: id, Weight: &weight})
+		out = append(out, &granaryv1.SearchTarget{KnowledgeBase: id, Weight: &weight})
 	}
-	return targets
+	return out
 }
 
 // Hits iterates over the hits of a search, best first and up to 500, and requests pages as needed. It stops at

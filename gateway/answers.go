@@ -43,7 +43,7 @@ func (s asking) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1con
 	client.streaming()
 	send := func(m *v1.AskResponse) error { return client.send(func() error { return stream.Send(m) }) }
 
-	id, _, err := parseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	id, err := normalizeTargets(&v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases()})
 	if err != nil {
 		return err
 	}

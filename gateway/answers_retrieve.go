@@ -46,7 +46,7 @@ func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieval
 func (s asking) search(ctx context.Context, req *v1.AskRequest, query string, derived bool) (*v1.SearchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, defaultUnaryTime)
 	defer cancel()
-	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), Query: query, Trial: derived,
+	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases(), Query: query, Trial: derived,
 		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
 }
 

@@ -1,9 +1,9 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Granary } from "./client.js";
 import { GranaryError, Unavailable } from "./errors.js";
-import type { Hit } from "./kb.js";
 import { budgetMs, pauseAfter, sleep } from "./retry.js";
-import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService, type Hit as WireHit } from "./v1.js";
+import { type Hit, hitOf, type KnowledgeBases, targetsOf } from "./search.js";
+import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService } from "./v1.js";
 
 type Request = MessageInitShape<typeof AskRequestSchema>;
 
@@ -30,7 +30,9 @@ export interface GeneratedAnswer {
 }
 
 /** The options of a question: these, and the other AskRequest fields. */
-export type AskOptions = Omit<Request, "$typeName" | "knowledgeBase" | "question" | "history"> & {
+export type AskOptions = Omit<Request, "$typeName" | "knowledgeBase" | "knowledgeBases" | "question" | "history"> & {
+  /** Other knowledge bases to answer from. The one that is asked has the weight 1. */
+  also?: KnowledgeBases;
   /** Earlier turns, oldest first. */
   history?: (GeneratedAnswer | { question: string; answer: string })[];
   /** The maximum number of passages for the LLM. */
@@ -50,15 +52,14 @@ export class AnswerStream implements AsyncIterable<Statement> {
 
   constructor(
     private readonly granary: Granary,
-    private readonly toHit: (hit: WireHit) => Hit,
     knowledgeBase: string,
     question: string,
     options: AskOptions,
   ) {
-    const { history = [], topN, retrieval, signal, ...rest } = options;
+    const { history = [], also, topN, retrieval, signal, ...rest } = options;
     const request = {
       ...rest,
-      knowledgeBase,
+      ...(also ? { knowledgeBases: [{ knowledgeBase }, ...targetsOf(also)] } : { knowledgeBase }),
       question,
       history: history
         .slice(-maxTurns)
@@ -85,7 +86,7 @@ export class AnswerStream implements AsyncIterable<Statement> {
     try {
       for await (const { item } of this.messages(request, signal)) {
         if (item.case === "found") {
-          this.answer.hits = item.value.hits.map(this.toHit);
+          this.answer.hits = item.value.hits.map(hitOf);
         } else if (item.case === "end") {
           this.answer.end = item.value;
         } else if (item.case === "statement") {

@@ -147,8 +147,7 @@ export class KnowledgeBase {
 
   /** Like `ask`, but yields each statement as soon as it is written. */
   askStream(question: string, options: AskOptions = {}): AnswerStream {
-    const toHit = (hit: WireHit) => ({ ...hit, citation: citationOf(hit) });
-    return new AnswerStream(this.granary, toHit, this.id, question, options);
+    return new AnswerStream(this.granary, this.id, question, options);
   }
 
   /** Streams the events of the knowledge base, in order and without gaps. It reconnects automatically. */

@@ -28,13 +28,9 @@ export type SearchOptions = Omit<
 /** Up to 16 knowledge bases: their ids, or an object that maps ids to weights. */
 export type KnowledgeBases = string[] | Record<string, number>;
 
-/** Returns the fields of a request that name one or several knowledge bases. */
-export function targetsOf(kbs: string | KnowledgeBases) {
-  if (typeof kbs === "string") {
-    return { knowledgeBase: kbs };
-  }
+export function targetsOf(kbs: KnowledgeBases): { knowledgeBase: string; weight: number }[] {
   const weighted = Array.isArray(kbs) ? kbs.map((id) => [id, 1] as const) : Object.entries(kbs);
-  return { knowledgeBases: weighted.map(([knowledgeBase, weight]) => ({ knowledgeBase, weight })) };
+  return weighted.map(([knowledgeBase, weight]) => ({ knowledgeBase, weight }));
 }
 
 export async function search(
@@ -47,16 +43,16 @@ export async function search(
   const shortcuts = Object.entries({ topN, maxPerDocument, recencyWeight }).filter(([, value]) => value !== undefined);
   const answer = await granary.service(SearchService).search({
     ...rest,
-    ...targetsOf(kbs),
+    ...(typeof kbs === "string" ? { knowledgeBase: kbs } : { knowledgeBases: targetsOf(kbs) }),
     query,
     retrieval: { ...retrieval, ...Object.fromEntries(shortcuts) } as NonNullable<typeof retrieval>,
   });
-  const hits = answer.hits.map((hit) => ({ ...hit, citation: citationOf(hit) }));
+  const hits = answer.hits.map(hitOf);
   return serializable({ ...answer, hits, [Symbol.iterator]: () => hits[Symbol.iterator]() });
 }
 
-export function citationOf(hit: WireHit): string {
+export function hitOf(hit: WireHit): Hit {
   const name = hit.displayName || hit.title || hit.document.slice(hit.document.lastIndexOf("/") + 1);
   const place = [name, ...hit.headings].join(" › ");
-  return hit.page ? `${place}, page ${hit.page}` : place;
+  return serializable({ ...hit, citation: hit.page ? `${place}, page ${hit.page}` : place });
 }

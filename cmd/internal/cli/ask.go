@@ -27,6 +27,7 @@ is followed by the numbers of the passages it cites, or by "(no source)". The ci
 listed below the answer. If no passage answers the question, the closest matches are listed instead.`,
 		Example: `  granary ask handbook "how do I take parental leave?"
   granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027' --top 20
+  granary ask handbook,tickets:0.5 "why does the VPN drop?"
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
 		Args: minArgs("KB", "QUESTION"),
 	})
@@ -38,8 +39,10 @@ listed below the answer. If no passage answers the question, the closest matches
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
 	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
 	set := addSettings(cmd, "retrieval.")
-	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
-		req.KnowledgeBase = kbName(args[0])
+	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
+		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
+			return err
+		}
 		req.Question = strings.Join(args[1:], " ")
 		req.Retrieval, req.AsUser = set.config.GetRetrieval(), user()
 		wait := patience
@@ -93,6 +96,8 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 	case r.json:
 		return r.message(m)
 	case m.GetFound() != nil:
+		nameKnowledgeBases(m.GetFound())
+		r.noteFailures(m.GetFound())
 		r.hits = m.GetFound().GetHits()
 		r.noteCorrections(m.GetFound())
 	case m.GetStatement() != nil:

@@ -44,6 +44,15 @@ func nameKnowledgeBases(res *granaryv1.SearchResponse) {
 	}
 }
 
+// noteFailures names the knowledge bases that could not be searched.
+func (o *output) noteFailures(res *granaryv1.SearchResponse) {
+	for _, k := range res.GetKnowledgeBases() {
+		if k.GetErrorReason() != "" {
+			o.notef("note: %s was not searched: %s", shortKB(k.GetKnowledgeBase()), oneLine(k.GetErrorMessage()))
+		}
+	}
+}
+
 // parseTimeFlag reads a date or an RFC 3339 time. It returns nil for "".
 func parseTimeFlag(flag, text string) (*timestamppb.Timestamp, error) {
 	if text == "" {

@@ -2,6 +2,7 @@ package chat
 
 import (
 	"encoding/json"
+	"strings"
 
 	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
@@ -41,6 +42,7 @@ func (r request) question() (*v1.AskRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.KnowledgeBase, out.MaxTokens = r.Model, max(r.MaxTokens, r.MaxCompletionTokens)
+	conversation.SetKnowledgeBases(out, strings.Split(r.Model, ","))
+	out.MaxTokens = max(r.MaxTokens, r.MaxCompletionTokens)
 	return out, nil
 }

@@ -139,3 +139,14 @@ func clipMiddle(text string, n int) string {
 	}
 	return clip(text, n/2-1) + "\n" + strings.ToValidUTF8(text[len(text)-n/2:], "")
 }
+
+// SetKnowledgeBases names the one or several knowledge bases that a question is answered from.
+func SetKnowledgeBases(req *v1.AskRequest, names []string) {
+	if len(names) == 1 {
+		req.KnowledgeBase = names[0]
+		return
+	}
+	for _, name := range names {
+		req.KnowledgeBases = append(req.KnowledgeBases, &v1.SearchTarget{KnowledgeBase: name})
+	}
+}

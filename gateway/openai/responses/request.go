@@ -132,7 +132,7 @@ func (r *request) setSearch(out *v1.AskRequest) error {
 		}
 	}
 	if r.fileSearch == nil {
-		out.KnowledgeBase = r.Model
+		conversation.SetKnowledgeBases(out, strings.Split(r.Model, ","))
 		return nil
 	}
 	search, err := openai.ParseFileSearch(r.fileSearch)
@@ -141,10 +141,9 @@ func (r *request) setSearch(out *v1.AskRequest) error {
 		return err
 	case out.GetFilter() != "" || out.GetRetrieval() != nil:
 		return wire.Invalid("granary", "With file_search, set 'filters' and 'ranking_options' in the tool, not filter and retrieval in 'granary'.")
-	case len(search.KnowledgeBases) > 1:
-		return wire.Invalid("vector_store_ids", "Only one vector store per request is supported.")
 	}
-	out.KnowledgeBase, out.Retrieval, out.Filter = search.KnowledgeBases[0], search.Retrieval, search.Filter
+	conversation.SetKnowledgeBases(out, search.KnowledgeBases)
+	out.Retrieval, out.Filter = search.Retrieval, search.Filter
 	return nil
 }
 

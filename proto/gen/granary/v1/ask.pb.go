@@ -80,7 +80,7 @@ func (AnswerOutcome) EnumDescriptor() ([]byte, []int) {
 
 type AskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Format: knowledgeBases/{id} or {id}.
+	// Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	// The question to answer.
 	Question string `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
@@ -107,8 +107,10 @@ type AskRequest struct {
 	Store bool `protobuf:"varint,130,opt,name=store,proto3" json:"store,omitempty"`
 	// Continues a stored conversation of the same caller: its turns precede those of history.
 	PreviousAnswerId string `protobuf:"bytes,131,opt,name=previous_answer_id,json=previousAnswerId,proto3" json:"previous_answer_id,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Answers from up to 16 knowledge bases, as in SearchRequest.
+	KnowledgeBases []*SearchTarget `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AskRequest) Reset() {
@@ -230,6 +232,13 @@ func (x *AskRequest) GetPreviousAnswerId() string {
 		return x.PreviousAnswerId
 	}
 	return ""
+}
+
+func (x *AskRequest) GetKnowledgeBases() []*SearchTarget {
+	if x != nil {
+		return x.KnowledgeBases
+	}
+	return nil
 }
 
 // One turn of a conversation: a question and its answer.
@@ -649,10 +658,10 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf4\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xc2\x05\n" +
 	"\n" +
-	"AskRequest\x12c\n" +
-	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12&\n" +
+	"AskRequest\x12d\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
 	"\bquestion\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x80@R\bquestion\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
@@ -667,7 +676,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\x12,\n" +
 	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12\x15\n" +
 	"\x05store\x18\x82\x01 \x01(\bR\x05store\x126\n" +
-	"\x12previous_answer_id\x18\x83\x01 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10previousAnswerId\"P\n" +
+	"\x12previous_answer_id\x18\x83\x01 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10previousAnswerId\x12K\n" +
+	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
 	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xea\x01\n" +
@@ -730,24 +740,26 @@ var file_granary_v1_ask_proto_goTypes = []any{
 	(*AnswerEnd)(nil),       // 6: granary.v1.AnswerEnd
 	(*RetrievalConfig)(nil), // 7: granary.v1.RetrievalConfig
 	(*EndUser)(nil),         // 8: granary.v1.EndUser
-	(*SearchResponse)(nil),  // 9: granary.v1.SearchResponse
+	(*SearchTarget)(nil),    // 9: granary.v1.SearchTarget
+	(*SearchResponse)(nil),  // 10: granary.v1.SearchResponse
 }
 var file_granary_v1_ask_proto_depIdxs = []int32{
-	7, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	2, // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
-	8, // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
-	9, // 3: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
-	4, // 4: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
-	6, // 5: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
-	5, // 6: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	0, // 7: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	1, // 8: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	3, // 9: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	9, // [9:10] is the sub-list for method output_type
-	8, // [8:9] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	7,  // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	2,  // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
+	8,  // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
+	9,  // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
+	10, // 4: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
+	4,  // 5: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
+	6,  // 6: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
+	5,  // 7: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
+	0,  // 8: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	1,  // 9: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	3,  // 10: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	10, // [10:11] is the sub-list for method output_type
+	9,  // [9:10] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }

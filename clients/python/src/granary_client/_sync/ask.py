@@ -11,6 +11,7 @@ import time
 from .. import _protocol as protocol
 from .. import v1
 from .._answer import SILENCE, Answer, History, Statement, extend, turns
+from .._search import KnowledgeBases, settings, targets
 from ..errors import GranaryError, Unavailable
 from .services import Services
 
@@ -65,6 +66,7 @@ class Asking:
         question: str,
         *,
         history: History = (),
+        also: KnowledgeBases = (),
         filter: str = "",
         top_n: int | None = None,
         style: str = "",
@@ -77,11 +79,13 @@ class Asking:
         """Answers a question from the knowledge base, with citations, and waits for the whole answer.
 
         ``history`` makes the question a follow-up, and ``style`` sets the answer's length or tone.
+        ``also`` adds other knowledge bases, as ids or as a mapping from ids to weights.
         The other arguments are those of ``search``.
         """
         stream = self.ask_stream(
             question,
             history=history,
+            also=also,
             filter=filter,
             top_n=top_n,
             style=style,
@@ -101,6 +105,7 @@ class Asking:
         question: str,
         *,
         history: History = (),
+        also: KnowledgeBases = (),
         filter: str = "",
         top_n: int | None = None,
         style: str = "",
@@ -112,14 +117,15 @@ class Asking:
     ) -> AnswerStream:
         """Like ``ask``, but yields each statement as soon as it is written. Leave its ``with`` block to cancel."""
         request = v1.AskRequest(
-            knowledge_base=self.id,
+            knowledge_base="" if also else self.id,
+            knowledge_bases=targets([self.id]) + targets(also) if also else [],
             question=question,
             history=turns(history),
             filter=filter,
             style=style,
             max_tokens=max_tokens,
             min_revision=min_revision,
-            retrieval=v1.RetrievalConfig(**{**vars(retrieval or v1.RetrievalConfig()), **({"top_n": top_n} if top_n else {})}),
+            retrieval=settings(retrieval, top_n=top_n or None),
             as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
         )
         return AnswerStream(self._api, request)

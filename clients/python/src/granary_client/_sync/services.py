@@ -564,9 +564,10 @@ class SearchService:
         self._connection = connection
 
     def search(self, request: v1.SearchRequest, *, timeout: float | None = None) -> v1.SearchResponse:
-        """Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
-        chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-        QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
+        """Searches one or several knowledge bases with hybrid, semantic or keyword search. Returns the
+        best-matching chunks. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+        (FILTER_INVALID, QUERY_EMPTY, PAGE_TOKEN_INVALID),
+        FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
         """
         return self._connection.call("granary.v1.SearchService/Search", request, v1.SearchResponse, timeout)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from .._message import Enum, Message
 from .access_rule import EndUser
 from .config import RetrievalConfig
-from .search import SearchResponse
+from .search import SearchResponse, SearchTarget
 
 
 class AnswerOutcome(Enum):
@@ -23,7 +23,7 @@ class AnswerOutcome(Enum):
 class AskRequest(Message):
     """The request of the method with this name."""
 
-    # Format: knowledgeBases/{id} or {id}.
+    # Format: knowledgeBases/{id} or {id}. Required unless knowledge_bases is set.
     knowledge_base: str = ""
     # The question to answer.
     question: str = ""
@@ -50,6 +50,8 @@ class AskRequest(Message):
     store: bool = False
     # Continues a stored conversation of the same caller: its turns precede those of history.
     previous_answer_id: str = ""
+    # Answers from up to 16 knowledge bases, as in SearchRequest.
+    knowledge_bases: list[SearchTarget] = []
 
 
 class Turn(Message):

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/ask.proto.
  */
 export const file_granary_v1_ask: GenFile = /*@__PURE__*/
-  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSLbAgoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxIOCgZmaWx0ZXIYBCABKAkSFAoMbWluX3JldmlzaW9uGAUgASgDEiEKB2hpc3RvcnkYBiADKAsyEC5ncmFuYXJ5LnYxLlR1cm4SDQoFc3R5bGUYByABKAkSEgoKbWF4X3Rva2VucxgIIAEoBRIWCg5hbGxvd19kb3VidGZ1bBgJIAEoCBIWCg5hc19vZl9yZXZpc2lvbhgKIAEoAxIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0IigKBFR1cm4SEAoIcXVlc3Rpb24YASABKAkSDgoGYW5zd2VyGAIgASgJIpoBCgtBc2tSZXNwb25zZRIrCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2VIABIwCglzdGF0ZW1lbnQYAiABKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudEgAEiQKA2VuZBgDIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kSABCBgoEaXRlbSJZCg9BbnN3ZXJTdGF0ZW1lbnQSDAoEdGV4dBgBIAEoCRInCgljaXRhdGlvbnMYAiADKAsyFC5ncmFuYXJ5LnYxLkNpdGF0aW9uEg8KB3VuY2l0ZWQYAyABKAgiZAoIQ2l0YXRpb24SCwoDaGl0GAEgASgFEhAKCGRvY3VtZW50GAIgASgJEg8KB3ZlcnNpb24YAyABKAMSDQoFc3RhcnQYBCABKAMSCwoDZW5kGAUgASgDEgwKBHBhZ2UYBiABKAUilwEKCUFuc3dlckVuZBIqCgdvdXRjb21lGAEgASgOMhkuZ3JhbmFyeS52MS5BbnN3ZXJPdXRjb21lEg8KB21lc3NhZ2UYAiABKAkSEQoJY3V0X3Nob3J0GAMgASgIEg0KBW1vZGVsGAQgASgJEhQKDGlucHV0X3Rva2VucxgFIAEoAxIVCg1vdXRwdXRfdG9rZW5zGAYgASgDKoYBCg1BbnN3ZXJPdXRjb21lEh4KGkFOU1dFUl9PVVRDT01FX1VOU1BFQ0lGSUVEEAASGwoXQU5TV0VSX09VVENPTUVfQU5TV0VSRUQQARIcChhBTlNXRVJfT1VUQ09NRV9OT1RfRk9VTkQQAhIaChZBTlNXRVJfT1VUQ09NRV9VTkNJVEVEEAMyRgoKQXNrU2VydmljZRI4CgNBc2sSFi5ncmFuYXJ5LnYxLkFza1JlcXVlc3QaFy5ncmFuYXJ5LnYxLkFza1Jlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_search]);
+  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSKIAwoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxIOCgZmaWx0ZXIYBCABKAkSFAoMbWluX3JldmlzaW9uGAUgASgDEiEKB2hpc3RvcnkYBiADKAsyEC5ncmFuYXJ5LnYxLlR1cm4SDQoFc3R5bGUYByABKAkSEgoKbWF4X3Rva2VucxgIIAEoBRIWCg5hbGxvd19kb3VidGZ1bBgJIAEoCBIWCg5hc19vZl9yZXZpc2lvbhgKIAEoAxIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEg4KBXN0b3JlGIIBIAEoCBIbChJwcmV2aW91c19hbnN3ZXJfaWQYgwEgASgJEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0IigKBFR1cm4SEAoIcXVlc3Rpb24YASABKAkSDgoGYW5zd2VyGAIgASgJIsABCgtBc2tSZXNwb25zZRIrCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2VIABIwCglzdGF0ZW1lbnQYAiABKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudEgAEiQKA2VuZBgDIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kSAASEAoHcXVlcmllcxiCASADKAkSEgoJYW5zd2VyX2lkGIMBIAEoCUIGCgRpdGVtIlkKD0Fuc3dlclN0YXRlbWVudBIMCgR0ZXh0GAEgASgJEicKCWNpdGF0aW9ucxgCIAMoCzIULmdyYW5hcnkudjEuQ2l0YXRpb24SDwoHdW5jaXRlZBgDIAEoCCJkCghDaXRhdGlvbhILCgNoaXQYASABKAUSEAoIZG9jdW1lbnQYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxINCgVzdGFydBgEIAEoAxILCgNlbmQYBSABKAMSDAoEcGFnZRgGIAEoBSKXAQoJQW5zd2VyRW5kEioKB291dGNvbWUYASABKA4yGS5ncmFuYXJ5LnYxLkFuc3dlck91dGNvbWUSDwoHbWVzc2FnZRgCIAEoCRIRCgljdXRfc2hvcnQYAyABKAgSDQoFbW9kZWwYBCABKAkSFAoMaW5wdXRfdG9rZW5zGAUgASgDEhUKDW91dHB1dF90b2tlbnMYBiABKAMqhgEKDUFuc3dlck91dGNvbWUSHgoaQU5TV0VSX09VVENPTUVfVU5TUEVDSUZJRUQQABIbChdBTlNXRVJfT1VUQ09NRV9BTlNXRVJFRBABEhwKGEFOU1dFUl9PVVRDT01FX05PVF9GT1VORBACEhoKFkFOU1dFUl9PVVRDT01FX1VOQ0lURUQQAzJGCgpBc2tTZXJ2aWNlEjgKA0FzaxIWLmdyYW5hcnkudjEuQXNrUmVxdWVzdBoXLmdyYW5hcnkudjEuQXNrUmVzcG9uc2UwAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_search]);
 
 /**
  * @generated from message granary.v1.AskRequest
@@ -56,9 +56,8 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
   minRevision: bigint;
 
   /**
-   * Previous turns of the conversation, oldest first. The previous question is also searched for,
-   * so that a follow-up such as "and on Sundays?" finds results. The LLM receives as many of the
-   * latest turns as fit.
+   * Previous turns of the conversation, oldest first. They turn a follow-up such as "and on
+   * Sundays?" into a standalone query. The LLM receives as many of the latest turns as fit.
    *
    * @generated from field: repeated granary.v1.Turn history = 6;
    */
@@ -80,7 +79,7 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
   maxTokens: number;
 
   /**
-   * Calls the LLM even if the search has low confidence (SearchResponse.doubtful).
+   * Has no effect: the LLM is called whenever there are hits.
    *
    * @generated from field: bool allow_doubtful = 9;
    */
@@ -99,6 +98,20 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
    * @generated from field: granary.v1.EndUser as_user = 50;
    */
   asUser?: EndUser;
+
+  /**
+   * Stores the conversation for 72 hours, so that previous_answer_id can continue it.
+   *
+   * @generated from field: bool store = 130;
+   */
+  store: boolean;
+
+  /**
+   * Continues a stored conversation of the same caller: its turns precede those of history.
+   *
+   * @generated from field: string previous_answer_id = 131;
+   */
+  previousAnswerId: string;
 
   /**
    * Answers from up to 16 knowledge bases, as in SearchRequest.
@@ -148,7 +161,7 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
    */
   item: {
     /**
-     * The hits given to the LLM as context. With a history, they come from two searches.
+     * The hits given to the LLM as context. They come from up to four searches.
      *
      * @generated from field: granary.v1.SearchResponse found = 1;
      */
@@ -167,6 +180,20 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
     value: AnswerEnd;
     case: "end";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * With found only: the queries that were searched for.
+   *
+   * @generated from field: repeated string queries = 130;
+   */
+  queries: string[];
+
+  /**
+   * With found only, if the request sets store: the id to send as previous_answer_id.
+   *
+   * @generated from field: string answer_id = 131;
+   */
+  answerId: string;
 };
 
 /**
@@ -365,7 +392,8 @@ export const AskService: GenService<{
    * `found`, continues with each statement as soon as it is complete, and closes with `end`.
    * Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
    * RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
-   * (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer.
+   * (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
+   * (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired.
    *
    * @generated from rpc granary.v1.AskService.Ask
    */
