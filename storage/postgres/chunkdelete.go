@@ -2,6 +2,10 @@ package postgres
 
 import (
 	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -58,14 +62,37 @@ func lockScope(ctx context.Context, q querier, sc journal.Scope) error {
 	return err
 }
 
-// dropChunks removes an attempt's chunks and tells how many, and their hashes.
-func dropChunks(ctx context.Context, tx querier, sc journal.Scope, attempt string) (n int, hashes []string, err error) {
-	err = tx.QueryRow(ctx, `
-		WITH gone AS (DELETE FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 RETURNING hash)
-		SELECT count(*), coalesce(array_agg(DISTINCT hash), '{}') FROM gone`,
-		sc.Tenant, sc.UID, attempt).Scan(&n, &hashes)
-	return n, hashes, err
+// deleteRows deletes the rows that a query selects and locks, and returns their hashes. The query
+// returns ctid and hash. DELETE has no ORDER BY, so a single statement could not use [byIndex].
+func deleteRows(ctx context.Context, tx querier, table, query string, args ...any) (hashes []string, err error) {
+	rows, err := tx.Query(ctx, byIndex+query, args...)
+	if err != nil {
+		return nil, err
+	}
+	var ctids []pgtype.TID
+	var ctid pgtype.TID
+	var hash string
+	_, err = pgx.ForEachRow(rows, []any{&ctid, &hash}, func() error {
+		ctids, hashes = append(ctids, ctid), append(hashes, hash)
+		return nil
+	})
+	if err == nil && len(ctids) > 0 {
+		_, err = tx.Exec(ctx, byCTID+`DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`, ctids)
+	}
+	return hashes, err
 }
+
+// dropChunks removes an attempt's chunks, and returns their number and their distinct hashes.
+func dropChunks(ctx context.Context, tx querier, sc journal.Scope, attempt string) (n int, hashes []string, err error) {
+	hashes, err = deleteRows(ctx, tx, "chunks", `
+		SELECT ctid, hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 ORDER BY ordinal FOR UPDATE`,
+		sc.Tenant, sc.UID, attempt)
+	slices.Sort(hashes)
+	return len(hashes), slices.Compact(hashes), err
+}
+
+// chunksWithHash selects the chunks of the scope ($1, $2) that have the hash h.hash.
+const chunksWithHash = `SELECT 1 FROM chunks WHERE tenant = $1 AND uid = $2 AND hash BETWEEN h.hash AND h.hash`
 
 // dropVectors removes the vectors of these hashes that no chunk of the scope
 // refers to, under any model.
@@ -73,9 +100,10 @@ func dropVectors(ctx context.Context, tx querier, sc journal.Scope, hashes []str
 	if len(hashes) == 0 {
 		return nil
 	}
-	_, err := tx.Exec(ctx, `
-		DELETE FROM vectors v WHERE v.tenant = $1 AND v.uid = $2 AND v.hash = ANY ($3::text[])
-		  AND NOT EXISTS (SELECT 1 FROM chunks c WHERE c.tenant = $1 AND c.uid = $2 AND c.hash = v.hash)`,
+	_, err := deleteRows(ctx, tx, "vectors", `
+		SELECT v.* FROM unnest($3::text[]) AS h (hash), LATERAL (
+			SELECT ctid, hash FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = h.hash FOR UPDATE) AS v
+		WHERE (`+chunksWithHash+` ORDER BY hash LIMIT 1) IS NULL`,
 		sc.Tenant, sc.UID, hashes)
 	return err
 }
@@ -91,10 +119,9 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 			if err := lockScope(ctx, tx, sc); err != nil {
 				return err
 			}
-			tag, err := tx.Exec(ctx, `
-				DELETE FROM vectors WHERE ctid = ANY (ARRAY(
-					SELECT ctid FROM vectors WHERE tenant = $1 AND uid = $2 LIMIT $3))`, sc.Tenant, sc.UID, rowStep)
-			n = int(tag.RowsAffected())
+			hashes, err := deleteRows(ctx, tx, "vectors", `
+				SELECT ctid, hash FROM vectors WHERE tenant = $1 AND uid = $2 ORDER BY hash LIMIT $3 FOR UPDATE`, sc.Tenant, sc.UID, rowStep)
+			n = len(hashes)
 			return err
 		})
 		if err != nil {
@@ -120,14 +147,15 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 		       (SELECT count(*) FROM vectors WHERE tenant = $1 AND uid = $2)`
 	args := []any{sc.Tenant, sc.UID}
 	if attempts != nil {
-		args = append(args, attempts)
-		query = `
-		SELECT (SELECT count(*) FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = ANY ($3::text[])),
-		       (SELECT count(*) FROM vectors v
-		        WHERE v.tenant = $1 AND v.uid = $2
-		          AND v.hash IN (SELECT hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = ANY ($3::text[]))
-		          AND NOT EXISTS (SELECT 1 FROM chunks c WHERE c.tenant = $1 AND c.uid = $2 AND c.hash = v.hash
-		                            AND c.attempt <> ALL ($3::text[])))`
+		args = append(args, slices.Compact(slices.Sorted(slices.Values(attempts))))
+		query = byIndex + `
+		WITH own AS MATERIALIZED (
+			SELECT c.hash FROM unnest($3::text[]) AS a (attempt), LATERAL (
+				SELECT hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = a.attempt ORDER BY ordinal) AS c)
+		SELECT (SELECT count(*) FROM own),
+		       coalesce(sum((SELECT count(*) FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = h.hash)), 0)::bigint
+		FROM (SELECT DISTINCT hash FROM own) AS h
+		WHERE (` + chunksWithHash + ` AND attempt <> ALL ($3::text[]) ORDER BY hash LIMIT 1) IS NULL`
 	}
 	err = s.row(ctx, sc.Tenant, query, args, &chunks, &vectors)
 	return chunks, vectors, err

@@ -34,7 +34,7 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 	if limit <= 0 {
 		return nil, nil
 	}
-	return collect(ctx, s.commits.of(sc.Tenant), `
+	return collect(ctx, s.commits.of(sc.Tenant), byIndex+`
 		SELECT `+chunkColumns+` FROM chunks c
 		WHERE c.tenant = $1 AND c.uid = $2 AND c.attempt = $3 AND c.ordinal > $4
 		ORDER BY c.ordinal LIMIT $5`,
@@ -52,9 +52,10 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	if len(refs) == 0 {
 		return out, nil
 	}
-	_, err := collect(ctx, s.commits.of(sc.Tenant), `
-		SELECT `+chunkColumns+`, c.attempt FROM unnest($3::text[], $4::bigint[]) AS r (attempt, ordinal)
-		JOIN chunks c ON c.tenant = $1 AND c.uid = $2 AND c.attempt = r.attempt AND c.ordinal = r.ordinal`,
+	_, err := collect(ctx, s.commits.of(sc.Tenant), byIndex+`
+		SELECT `+chunkColumns+`, c.attempt FROM unnest($3::text[], $4::bigint[]) AS r (attempt, ordinal), LATERAL (
+			SELECT * FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = r.attempt AND ordinal BETWEEN r.ordinal AND r.ordinal
+			ORDER BY ordinal LIMIT 1) AS c`,
 		[]any{sc.Tenant, sc.UID, column(refs, func(r *journal.ChunkRef) string { return r.Attempt }),
 			column(refs, func(r *journal.ChunkRef) int64 { return int64(r.Ordinal) })},
 		func(r pgx.CollectableRow) (struct{}, error) {
@@ -74,10 +75,9 @@ func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, mode
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	err = s.row(ctx, sc.Tenant, `
-		SELECT count(*), count(v.hash) FROM chunks c
-		LEFT JOIN vectors v ON v.tenant = c.tenant AND v.uid = c.uid AND v.hash = c.hash AND v.model = $4
-		WHERE c.tenant = $1 AND c.uid = $2 AND c.attempt = $3`,
+	err = s.row(ctx, sc.Tenant, byIndex+`
+		SELECT count(*), count((SELECT 1 FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = c.hash AND model = $4))
+		FROM (SELECT hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 ORDER BY ordinal) AS c`,
 		[]any{sc.Tenant, sc.UID, attempt, model}, &chunks, &embedded)
 	return chunks, embedded, err
 }

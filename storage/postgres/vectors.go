@@ -85,9 +85,9 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	if len(hashes) == 0 {
 		return out, nil
 	}
-	_, err := collect(ctx, s.bulk.of(sc.Tenant), `
-		SELECT hash, space, data FROM vectors
-		WHERE tenant = $1 AND uid = $2 AND hash = ANY ($3::text[]) AND model = $4`,
+	_, err := collect(ctx, s.bulk.of(sc.Tenant), byIndex+`
+		SELECT v.* FROM unnest($3::text[]) AS h (hash), LATERAL (
+			SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = h.hash AND model = $4 LIMIT 1) AS v`,
 		[]any{sc.Tenant, sc.UID, hashes, model}, func(r pgx.CollectableRow) (struct{}, error) {
 			var v journal.Vectors
 			var data pgtype.DriverBytes // valid until the next row; decoding copies
@@ -113,16 +113,17 @@ func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.S
 	}
 	removed, last := 0, ""
 	for n := rowStep; n >= rowStep; {
-		err := s.bulk.of(sc.Tenant).write(ctx, func(ctx context.Context, q querier) error {
-			return q.QueryRow(ctx, `WITH guard AS MATERIALIZED (
-					SELECT `+guard+`
-				), gone AS (
-					DELETE FROM vectors USING guard WHERE tenant = $3 AND uid = $8 AND model = $9 AND hash = ANY (ARRAY(
-						SELECT hash FROM vectors WHERE tenant = $3 AND uid = $8 AND model = $9 AND hash > $10 ORDER BY hash LIMIT $11))
-					RETURNING hash
-				)
-				SELECT (SELECT count(*) FROM guard), count(*), coalesce(max(hash), '') FROM gone`,
-				guardArgs(f, sc, false, sc.UID, model, last, rowStep)...).Scan(nil, &n, &last)
+		err := s.bulk.of(sc.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+			if _, err := tx.Exec(ctx, `SELECT `+guard, guardArgs(f, sc, false)...); err != nil {
+				return err
+			}
+			hashes, err := deleteRows(ctx, tx, "vectors", `
+				SELECT ctid, hash FROM vectors WHERE tenant = $1 AND uid = $2 AND model = $3 AND hash > $4 ORDER BY hash LIMIT $5 FOR UPDATE`,
+				sc.Tenant, sc.UID, model, last, rowStep)
+			if n = len(hashes); n > 0 {
+				last = hashes[n-1]
+			}
+			return err
 		})
 		if err != nil {
 			return removed, err
