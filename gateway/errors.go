@@ -125,6 +125,7 @@ func setErrorHeaders(info *connect.CallInfo, e *kb.Error) {
 }
 
 func wireError(e *kb.Error, c *call) *connect.Error {
+	e = boundError(e)
 	out := connect.NewError(codes[e.Code], e.Message).WithCause(e)
 	details := []proto.Message{&errdetails.ErrorInfo{Reason: e.Reason, Domain: errorDomain, Metadata: e.Metadata}}
 	if len(e.Fields) > 0 {

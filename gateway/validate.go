@@ -25,7 +25,10 @@ import (
 func strictCodecs(a *again) []connect.Codec {
 	json := connectproto.NewJSONCodec()
 	json.UnmarshalOptions.DiscardUnknown = false
-	return []connect.Codec{againCodec{connectproto.NewBinaryCodec(), a}, againCodec{&exactJSONCodec{StableCodec: json}, a}}
+	return []connect.Codec{
+		againCodec{boundedCodec{connectproto.NewBinaryCodec()}, a},
+		againCodec{boundedCodec{&exactJSONCodec{StableCodec: json}}, a},
+	}
 }
 
 // rules are those written in the protos for every request. They are the same for each
@@ -48,7 +51,7 @@ var rules = sync.OnceValues(func() (protovalidate.Validator, error) {
 // and that it keeps the rules written in the protos.
 func (g *Gateway) validate(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
-		return next(ctx, spec, &checkedStream{ServerStream: stream, ctx: ctx, g: g, validator: g.validator})
+		return next(ctx, spec, &checkedStream{ServerStream: stream, ctx: ctx, g: g, hasRules: true})
 	}
 }
 
@@ -59,23 +62,30 @@ func (g *Gateway) readable(next connect.ServerFunc) connect.ServerFunc {
 	}
 }
 
-// valid checks a message that came by another way than as a request.
+// valid checks a message against the rules in the protos.
 func (g *Gateway) valid(m proto.Message) error {
 	if err := g.normalizeNumbers(m); err != nil {
 		return err
 	}
-	err := g.validator.Validate(m)
+	err := g.validator.Validate(m, protovalidate.WithFailFast())
+	if err != nil && proto.Size(m) <= maxFullyCheckedBytes {
+		err = g.validator.Validate(m)
+	}
 	if failed, ok := errors.AsType[*protovalidate.ValidationError](err); ok {
-		return violations(failed)
+		return boundError(violations(failed))
 	}
 	return err
 }
 
+// maxFullyCheckedBytes is the size up to which all violations of a message are reported. A larger
+// one gets only the first, because each costs far more than the bytes that caused it.
+const maxFullyCheckedBytes = 8 << 10
+
 type checkedStream struct {
 	connect.ServerStream
-	ctx       context.Context
-	g         *Gateway
-	validator protovalidate.Validator // nil: no rules
+	ctx      context.Context
+	g        *Gateway
+	hasRules bool
 }
 
 // Receive implements connect.ServerStream.
@@ -83,25 +93,14 @@ func (s *checkedStream) Receive(msg any) error {
 	if err := s.ServerStream.Receive(msg); err != nil {
 		return s.g.receiveError(s.ctx, err)
 	}
-	if s.validator == nil {
+	if !s.hasRules {
 		return nil
 	}
 	m, ok := msg.(proto.Message)
 	if !ok {
 		return fmt.Errorf("gateway: received %T, which is not a protobuf message", msg)
 	}
-	if err := s.g.normalizeNumbers(m); err != nil {
-		return err
-	}
-	err := s.validator.Validate(m)
-	if err == nil {
-		return nil
-	}
-	failed, ok := errors.AsType[*protovalidate.ValidationError](err)
-	if !ok {
-		return fmt.Errorf("gateway: validate: %w", err)
-	}
-	return violations(failed)
+	return s.g.valid(m)
 }
 
 // receiveError says why a message could not be read. Whatever it is, but for a

@@ -1,0 +1,120 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// maxRequestValues bounds the fields, list items and map entries of one request message. Two bytes on
+// the wire can become hundreds in memory, so a limit on bytes alone is not enough.
+const maxRequestValues = 100_000
+
+var errTooManyValues = fmt.Errorf("it has more than %d fields, list items and map entries; send it in smaller parts", maxRequestValues)
+
+// boundedCodec refuses a message with too many values before it is decoded.
+type boundedCodec struct{ connect.StableCodec }
+
+// UnmarshalRead implements connect.Codec.
+func (c boundedCodec) UnmarshalRead(ctx context.Context, src io.Reader, msg any) error {
+	data, ok := src.(*bytes.Buffer)
+	if !ok {
+		data = new(bytes.Buffer)
+		if _, err := data.ReadFrom(src); err != nil {
+			return err
+		}
+	}
+	if m, ok := msg.(proto.Message); ok && data.Len() > maxRequestValues {
+		var values int
+		if c.Name() == "json" {
+			values = countJSONValues(data.Bytes())
+		} else {
+			values = countWireValues(data.Bytes(), m.ProtoReflect().Descriptor(), 0)
+		}
+		if values > maxRequestValues {
+			return errTooManyValues
+		}
+	}
+	return c.StableCodec.UnmarshalRead(ctx, data, msg)
+}
+
+// countJSONValues counts the members of all objects and arrays. An empty one counts as having one.
+func countJSONValues(data []byte) (n int) {
+	for i, quoted := 0, false; i < len(data); i++ {
+		switch c := data[i]; {
+		case c == '"':
+			quoted = !quoted
+		case c == '\\':
+			i++
+		case !quoted && (c == ',' || c == '{' || c == '['):
+			n++
+		}
+	}
+	return n
+}
+
+// countWireValues counts the fields of a binary message at all depths. It leaves malformed input to the decoder.
+func countWireValues(data []byte, message protoreflect.MessageDescriptor, depth int) (n int) {
+	for len(data) > 0 && n <= maxRequestValues && depth <= protowire.DefaultRecursionLimit {
+		number, kind, size := protowire.ConsumeField(data)
+		if size < 0 {
+			break
+		}
+		n++
+		if field := message.Fields().ByNumber(number); field != nil && kind == protowire.BytesType {
+			_, _, tag := protowire.ConsumeTag(data)
+			value, _ := protowire.ConsumeBytes(data[tag:])
+			switch k := field.Kind(); {
+			case field.Message() != nil && !field.IsMap():
+				n += countWireValues(value, field.Message(), depth+1)
+			case field.IsMap(): // an entry counts once, as in JSON
+				n += max(0, countWireValues(value, field.Message(), depth+1)-2)
+			case k != protoreflect.StringKind && k != protoreflect.BytesKind: // packed numbers
+				n += len(value)
+			}
+		}
+		data = data[size:]
+	}
+	return n
+}
+
+// The bounds of what an error repeats of a request.
+const (
+	maxErrorText   = 2048
+	maxErrorDetail = 400
+	maxErrorFields = 32
+)
+
+// boundError returns a copy of e whose size does not depend on the request.
+func boundError(e *kb.Error) *kb.Error {
+	out := *e
+	out.Message = truncate(e.Message, maxErrorText)
+	out.Fields = slices.Clone(e.Fields[:min(len(e.Fields), maxErrorFields)])
+	for i, f := range out.Fields {
+		out.Fields[i] = kb.FieldViolation{Field: truncate(f.Field, maxErrorDetail), Description: truncate(f.Description, maxErrorDetail)}
+	}
+	out.Metadata = maps.Clone(e.Metadata)
+	for key, value := range out.Metadata {
+		out.Metadata[key] = truncate(value, maxErrorText)
+	}
+	return &out
+}
+
+// truncate shortens a text in the middle, because its end often says what to do.
+func truncate(text string, size int) string {
+	if len(text) <= size {
+		return text
+	}
+	return strings.ToValidUTF8(text[:size/2]+"…"+text[len(text)-size/2:], "")
+}
