@@ -78,7 +78,7 @@ type watcher struct {
 func (w *watcher) run(ctx context.Context) error {
 	w.sent = time.Now()
 	var failing time.Time // since when reads fail
-	backoff := watchBackoffMin
+	backoff, idle := watchBackoffMin, watchBackoffMin
 	for {
 		asked := time.Now()
 		result, err := w.read(ctx)
@@ -92,9 +92,12 @@ func (w *watcher) run(ctx context.Context) error {
 			}
 			if time.Since(asked) < watchBackoffMin && len(result.GetEvents())+len(result.GetProgress()) == 0 && result.GetScannedRevision() == 0 {
 				// A grain that cannot wait must not make this a busy loop.
-				if err := pause(ctx, watchBackoffMin); err != nil {
+				if err := pause(ctx, idle); err != nil {
 					return err
 				}
+				idle = min(2*idle, watchBackoffMax)
+			} else {
+				idle = watchBackoffMin
 			}
 		case !passing(err):
 			return err

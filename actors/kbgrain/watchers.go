@@ -17,7 +17,7 @@ import (
 const (
 	maxEventPage = 500
 	maxWatchWait = 30 * time.Second
-	maxWatchers  = 1024 // per knowledge base
+	maxWatchers  = 16_384 // per knowledge base; further ones get an empty reply at once, and poll
 )
 
 // watchersHost is what the watchers need of the grain.
