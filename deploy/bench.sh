@@ -89,6 +89,7 @@ part p11 lancedb
 part p12 gobench "downloaded models, one thread" ./internal/pipeline/transformer '^BenchmarkSizing$' 30x
 part p12 onnx
 part p13 gobench "100,000 documents of one chunk, 384 dimensions, a caller with 1,000 groups; ratio = restricted / open CPU time" ./internal/search '^BenchmarkP13_' 10x
+part p13 "$bench" permissions -granary "$granary"
 part backup "$bench" backup -granary "$granary" -chunks 100000
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"
 part store gobench "encrypted beside plain, embedded store; 2,000 chunks with vectors, blobs of 8 MiB, an index of 16 MiB" ./storage/sealed '^BenchmarkSealed(Chunks|Blobs|Index)$' "$bulk_time"

@@ -42,7 +42,7 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 	if r.model != serviceModel || r.chunks > max(r.recallTo, r.peerUpTo) {
 		return nil
 	}
-	t := newTruth(r.given, r.corpus, r.chunks)
+	t := newTruth(r.given, r.corpus, r.chunks, func(int) bool { return true })
 	ours, err := r.nearest(t, r.server.cpu, func(question string) (texts []string, err error) {
 		req := r.request(byVectors)
 		req.Query, req.Retrieval.Diversity = question, new(0.0)

@@ -19,7 +19,7 @@ const (
 	byBoth    = granaryv1.SearchMode_SEARCH_MODE_HYBRID
 )
 
-var modeNames = map[granaryv1.SearchMode]string{byWords: "keyword", byBoth: "hybrid"}
+var modeNames = map[granaryv1.SearchMode]string{byWords: "keyword", byVectors: "semantic", byBoth: "hybrid"}
 
 // loaded is how a server did under a load.
 type loaded struct {

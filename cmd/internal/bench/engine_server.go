@@ -29,6 +29,8 @@ type engineServer struct {
 	cmd                    *exec.Cmd
 	memory                 int64 // bytes that it should keep within; 0: any
 	peak                   int64 // resident bytes, of all its lives that have ended
+
+	access func(document int) *granaryv1.AccessRule // nil: documents have no rule
 }
 
 func (s *engineServer) start(ctx context.Context) (err error) {
@@ -52,13 +54,18 @@ func (s *engineServer) start(ctx context.Context) (err error) {
 	if err := s.ready(ctx); err != nil {
 		return err
 	}
-	authority, err := auth.Open(filepath.Join(s.dir, "dev-key"))
-	if err != nil {
-		return err
-	}
-	token, err := authority.Issue(auth.Grant{Tenant: "engine", Subject: "bench", Roles: []string{"admin"}})
-	s.token = "Bearer " + token.Reveal()
+	s.token, err = issueToken(filepath.Join(s.dir, "dev-key"), "bench", "admin")
 	return err
+}
+
+// issueToken returns the Authorization header of a subject.
+func issueToken(keyFile, subject, role string) (string, error) {
+	authority, err := auth.Open(keyFile)
+	if err != nil {
+		return "", err
+	}
+	token, err := authority.Issue(auth.Grant{Tenant: "engine", Subject: subject, Roles: []string{role}})
+	return "Bearer " + token.Reveal(), err
 }
 
 // ready waits until the server reports that it is ready.
@@ -252,10 +259,12 @@ func (s *engineServer) fill(ctx context.Context, c *corpus, chunks int) (text in
 			text += int64(len(texts[i]))
 		}
 		err := inParallel(engineConnections, len(texts), func(i int) error {
-			id := fmt.Sprintf("d%d", from+i)
+			spec := &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprintf("d%d", from+i), MediaType: "text/markdown"}
+			if s.access != nil {
+				spec.Access = s.access(from + i)
+			}
 			return s.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: id, MediaType: "text/markdown"},
-				Source: &granaryv1.CreateDocumentRequest_Text{Text: texts[i]}}, &granaryv1.CreateDocumentResponse{})
+				Spec: spec, Source: &granaryv1.CreateDocumentRequest_Text{Text: texts[i]}}, &granaryv1.CreateDocumentResponse{})
 		})
 		if err := errors.Join(err, s.awaitReady(ctx, from+len(texts)-ahead)); err != nil {
 			return 0, err

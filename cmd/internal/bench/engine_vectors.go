@@ -152,8 +152,8 @@ type truth struct {
 	nearest   [][10]float64 // ascending
 }
 
-// newTruth compares each question with all passages.
-func newTruth(g *givenVectors, c *corpus, chunks int) *truth {
+// newTruth compares each question with all visible passages.
+func newTruth(g *givenVectors, c *corpus, chunks int, visible func(passage int) bool) *truth {
 	const questions = 30
 	t := &truth{given: g, nearest: make([][10]float64, questions)}
 	for i := range questions {
@@ -161,6 +161,9 @@ func newTruth(g *givenVectors, c *corpus, chunks int) *truth {
 		t.vectors = append(t.vectors, g.of(t.questions[i]))
 	}
 	for n := range chunks {
+		if !visible(n) {
+			continue
+		}
 		v := g.of(c.passage(n))
 		length := math.Sqrt(product(&v, &v))
 		for i := range t.vectors {
