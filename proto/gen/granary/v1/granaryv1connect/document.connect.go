@@ -221,6 +221,9 @@ type DocumentServiceClient interface {
 	// URL is fetched each time it is added; if the page is unchanged, the new version reuses the
 	// indexed content.
 	//
+	// When a ZIP or tar archive is processed, each file in it becomes a document of its own; see
+	// Document.archive. The archive itself ends as READY_EMPTY once they are all queued.
+	//
 	// Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
 	// STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
 	// URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
@@ -267,8 +270,8 @@ type DocumentServiceClient interface {
 	ReprocessDocument(context.Context, *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error)
 	// Lists the chunks of a document's searchable version, in document order.
 	ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error)
-	// Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
-	// text.
+	// Returns the extracted text of a document, as plain text or Markdown. The byte offsets of chunks
+	// and hits refer to the plain text.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
 	// Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
 	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
@@ -351,6 +354,9 @@ type DocumentServiceHandler interface {
 	// URL is fetched each time it is added; if the page is unchanged, the new version reuses the
 	// indexed content.
 	//
+	// When a ZIP or tar archive is processed, each file in it becomes a document of its own; see
+	// Document.archive. The archive itself ends as READY_EMPTY once they are all queued.
+	//
 	// Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
 	// STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
 	// URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
@@ -397,8 +403,8 @@ type DocumentServiceHandler interface {
 	ReprocessDocument(context.Context, *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error)
 	// Lists the chunks of a document's searchable version, in document order.
 	ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error)
-	// Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
-	// text.
+	// Returns the extracted text of a document, as plain text or Markdown. The byte offsets of chunks
+	// and hits refer to the plain text.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
 	// Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
 	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
