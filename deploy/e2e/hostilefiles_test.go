@@ -90,7 +90,7 @@ func bombs() []hostile {
 		{"bomb.epub", book("<p>" + spaces + "</p>"), large},
 		{"entries.docx", word(wordText("x"), many...), large},
 		{"entries.epub", book("x", many...), large},
-		{"nested.zip", nested, []string{unsupported}},
+		{"nested.zip", nested, []string{tooDeep}},
 		{"nested.docx", word(wordText("the archive inside is not opened"), entry{"word/embeddings/a.zip", string(nested)}), []string{ready}},
 		{"lying.docx", lying(word(wordText(spaces))), []string{archiveLarge, malformed}},
 		{"lying.epub", lying(book("<p>" + spaces + "</p>")), []string{archiveLarge, malformed}},

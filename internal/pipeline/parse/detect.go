@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/mail"
 )
@@ -24,7 +25,9 @@ func detect(j *core.Job) (core.Kind, error) {
 	j.Head = head
 
 	switch {
-	case isPDF(j):
+	case j.Depth == 0 && pipeline.ArchiveType(head) != "" && pipeline.ArchiveType(head) != pipeline.TypeZIP:
+		return core.KindArchive, nil
+	case pipeline.ArchiveType(head) == "" && isPDF(j): // an archive may begin with an uncompressed PDF
 		return core.KindPDF, nil
 	case bytes.HasPrefix(head, []byte("PK\x03\x04")), bytes.HasPrefix(head, []byte("PK\x05\x06")):
 		return j.DetectArchive()

@@ -14,11 +14,11 @@ import (
 func formats(engine *pdf.Engine) []core.Format {
 	return []core.Format{
 		{Extensions: ".txt .text .log", ReadText: textdoc.ParsePlain},
-		{Extensions: ".md .markdown .mdown .mkd .mdx", MediaTypes: []string{core.TypeMarkdown, "text/x-markdown"}, ReadText: textdoc.ParseMarkdown},
+		{Extensions: ".md .markdown .mdown .mkd .mdx", MediaTypes: []string{core.TypeMarkdown, "text/x-markdown"}, ReadText: textdoc.ParseMarkdown, Verbose: true},
 		{Extensions: ".html .htm .xhtml", MediaTypes: []string{core.TypeHTML, "application/xhtml+xml"}, ReadText: htmldoc.Parse, Verbose: true},
 		{Extensions: ".csv .tsv .tab", MediaTypes: []string{core.TypeCSV, core.TypeTSV, "application/csv"}, ReadText: textdoc.ParseCSV},
 		{Extensions: ".json .jsonc .jsonl .ndjson .geojson", MediaTypes: []string{core.TypeJSON, core.TypeJSONL, "application/jsonl", "application/x-jsonlines", "text/json"}, ReadText: textdoc.ParseJSON},
-		{Extensions: ".xml .rss .atom .opml .svg .xsd .xsl .fodt .fods .fodp", MediaTypes: []string{core.TypeXML, "text/xml", "text/x-opml"}, ReadText: parseXML, Verbose: true},
+		{Extensions: ".xml .rss .atom .opml .enex .svg .xsd .xsl .fodt .fods .fodp", MediaTypes: []string{core.TypeXML, "text/xml", "text/x-opml"}, ReadText: parseXML, Verbose: true},
 		{Extensions: ".go", MediaTypes: []string{core.TypeCode, "application/javascript", "text/javascript", "text/css", "application/sql"}, ReadText: textdoc.ParseCode}, // and other languages
 		{Extensions: ".ipynb", MediaTypes: []string{core.TypeNotebook}, ReadText: textdoc.ParseNotebook, Verbose: true},
 		{Extensions: ".vtt .srt", MediaTypes: []string{core.TypeVTT, core.TypeSRT}, ReadText: textdoc.ParseSubtitles},
@@ -36,6 +36,7 @@ func formats(engine *pdf.Engine) []core.Format {
 		{Extensions: ".xls", MediaTypes: []string{core.TypeXLS}, Read: office.ParseXLS, Binary: true},
 		{Extensions: ".ppt .pps", MediaTypes: []string{core.TypePPT}, Read: office.ParsePPT, Binary: true},
 		{Extensions: ".msg", MediaTypes: []string{core.TypeMSG}, Read: mail.ParseMSG, Binary: true},
+		{Extensions: string(core.KindArchive), Read: describeArchive, Binary: true},
 		{Extensions: string(core.KindPicture), Read: pdf.ParsePicture, Binary: true},
 	}
 }

@@ -26,7 +26,7 @@ func TestHostileFilesAreRefusedByName(t *testing.T) {
 	}{
 		{"a.png", []byte("\x89PNG\r\n\x1a\n0000"), core.ReasonUnsupported},
 		{"a.txt", randomBytes(1, 5000), core.ReasonUnsupported},
-		{"a.zip", parsetest.MakeZip(t, parsetest.Entry{"x.txt", "x"}), core.ReasonUnsupported},
+		{"a.docx", parsetest.MakeZip(t, parsetest.Entry{"x.txt", "x"}), core.ReasonUnsupported},
 		{"a.doc", ole, core.ReasonMalformed},
 		{"a.docx", append(ole, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00a\x00g\x00e\x00")...), core.ReasonEncrypted},
 		{"a.docx", encryptedZip(t), core.ReasonEncrypted},

@@ -13,7 +13,8 @@
 //   - for plain text, Markdown and source code Text is the source itself: when
 //     the source is clean UTF-8, offsets into Text are offsets into the source
 //     (after a byte order mark, if there is one; a lone carriage return becomes
-//     a line feed). In Markdown a block includes its markers
+//     a line feed). Front matter is rewritten in its place; Base64 data, anchors
+//     and the syntax of MDX are removed, which shifts offsets. In Markdown a block includes its markers
 //     ("## ", "- ", "> ", the fences of code).
 //
 // This package detects the format and calls its reader, by the table in formats.go. The readers
@@ -87,6 +88,12 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 		return nil, err
 	}
 	out, err = j.Run(k)
+	if isSheet(k) && err != nil && pipeline.ReasonOf(err) == core.ReasonTextTooLarge {
+		j.CompactTables, *j.Inside = true, 0
+		if _, err = detect(j); err == nil { // opens an archive again, which resets what it has counted
+			out, err = j.Run(k)
+		}
+	}
 	if err != nil {
 		// A parser that was cut short by the context tells of its symptom.
 		if alive := j.Alive(); alive != nil {
@@ -101,4 +108,9 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 		out.Warnings = append(out.Warnings, "the file has no text")
 	}
 	return out, nil
+}
+
+// isSheet reports whether a kind may hold a table whose text is too large only because each row names its columns.
+func isSheet(k core.Kind) bool {
+	return k == core.KindCSV || k == core.KindXLSX || k == core.KindXLSB || k == core.KindXLS || k == core.KindODF
 }

@@ -12,8 +12,6 @@ import (
 func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
 	noise := string(randomBytes(3, 2000))
 	for _, c := range []struct{ name, data, want string }{
-		{"notes.txt", "\x1F\x8B\x08" + noise, "gzip archive, which is not supported; extract"},
-		{"a.tar", "a.txt" + strings.Repeat("\x00", 252) + "ustar\x0000" + strings.Repeat("text ", 9000), "tar archive"},
 		{"print.ps", "%!PS-Adobe-3.0\n/Times findfont", "PostScript"},
 		{"mail.pst", "!BDN" + noise, "export its emails"},
 		{"talk.mp3", noise, "transcript"},
@@ -22,7 +20,6 @@ func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
 		{"letter.doc", "\xDB\xA5" + noise, "Word 2"},
 		{"letter.docx", noise, "does not match the file's extension"},
 		{"plan.pages", string(parsetest.MakeZip(t, parsetest.Entry{"Index/Document.iwa", "x"})), "Pages"},
-		{"all.zip", string(parsetest.MakeZip(t, parsetest.Entry{"a.txt", "x"})), "zip archive"},
 	} {
 		_, err := parsetest.Parser.Parse(t.Context(), core.FromBytes(c.name, "", []byte(c.data)))
 		if pipeline.ReasonOf(err) != core.ReasonUnsupported || !strings.Contains(err.Error(), c.want) {

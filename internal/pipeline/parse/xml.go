@@ -34,6 +34,8 @@ func xmlReader(text string) func(*core.Job, core.Decoded) (*pipeline.Parsed, err
 		return textdoc.ParseFeed
 	case root.Local == "opml":
 		return textdoc.ParseOPML
+	case root.Local == "en-export":
+		return htmldoc.ParseEvernote
 	case root.Local == "html":
 		return htmldoc.Parse
 	case root.Local == "document" && strings.Contains(root.Space, ":opendocument:"):

@@ -108,12 +108,8 @@ func fromText(text, ext string) (list []kb.TestQuestion, err error) {
 	if strings.HasPrefix(text, "sep=") { // a hint for Excel
 		_, text, _ = strings.Cut(text, "\n")
 	}
-	// A heading by itself fits each separator: tabs go first, which questions do not have.
-	for _, separator := range "\t,;" {
-		r := table(text, separator)
-		if heading, err := r.Read(); err == nil && slices.ContainsFunc(heading, isQuestion) {
-			return fromTable(r, heading)
-		}
+	if r, heading := findHeading(text); heading != nil {
+		return fromTable(r, heading)
 	}
 	columns := []string{"question", "document", "phrase"}
 	switch {
@@ -131,6 +127,30 @@ func fromText(text, ext string) (list []kb.TestQuestion, err error) {
 	}
 	return list, nil
 }
+
+// maxTitleRows is how many rows may stand above the header row.
+const maxTitleRows = 10
+
+// findHeading returns the first row that names a column of questions, and a reader of the rows below it. Rows
+// above it are titles and notes.
+func findHeading(text string) (*csv.Reader, []string) {
+	var readers []*csv.Reader
+	for _, separator := range "\t,;" { // a heading by itself fits each separator: tabs go first, which questions do not have
+		readers = append(readers, table(text, separator))
+	}
+	for row := range maxTitleRows + 1 {
+		for _, r := range readers {
+			heading, err := r.Read()
+			if err == nil && slices.ContainsFunc(heading, isQuestion) && (row == 0 || !slices.ContainsFunc(heading, isAsked)) {
+				return r, heading
+			}
+		}
+	}
+	return nil, nil
+}
+
+// isAsked reports whether a cell is a question, so that its row is no header whatever else it has.
+func isAsked(cell string) bool { return strings.HasSuffix(strings.TrimSpace(cell), "?") }
 
 func fromTable(r *csv.Reader, columns []string) (list []kb.TestQuestion, err error) {
 	blank := func(cells []string) bool { return strings.TrimSpace(strings.Join(cells, "")) == "" }

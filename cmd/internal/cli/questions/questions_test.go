@@ -19,6 +19,8 @@ func TestFilesAreReadAsPeopleSaveThem_N3(t *testing.T) {
 	for name, text := range map[string]string{
 		"marked.csv":  "\ufeffNo,Expected document,Question,Phrase\r\n1,a.md,\"Café, when?\",at 9\r\n2,,Why,\r\n,,,\r\n",
 		"excel.CSV":   "sep=;\r\nquestion;document;phrase\r\nCaf\xe9, when?;a.md;at 9\r\nWhy;;",
+		"titled.csv":  "Support questions, March;;\n;;\nExported by the help desk;;\nQuestion;Document;Phrase\nCafé, when?;a.md;at 9\nWhy;;\n",
+		"titled.txt":  "The \"hard\" ones\n\nQuestion\tFile\tPhrase\nCafé, when?\ta.md\tat 9\nWhy\n",
 		"bare.csv":    "\"Café, when?\", a.md, at 9\rWhy\r",
 		"german.csv":  "Café, when?;a.md;at 9\nWhy;;\n",
 		"unicode.txt": wide,

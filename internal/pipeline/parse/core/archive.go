@@ -29,12 +29,12 @@ func (j *Job) DetectArchive() (Kind, error) {
 		return KindUnknown, Fail(ReasonMalformed, "the archive is damaged", err)
 	}
 	if len(zr.File) > j.Limits.ArchiveEntries {
-		return KindUnknown, Failf(ReasonArchiveTooLarge, "the archive has %d entries; the limit is %d", len(zr.File), j.Limits.ArchiveEntries)
+		return KindUnknown, Failf(ReasonArchiveTooLarge, "the archive has %d entries; the limit is %d; split it into smaller archives, or extract it and add the folder", len(zr.File), j.Limits.ArchiveEntries)
 	}
 	a := &Archive{Job: j, byName: make(map[string]*zip.File, len(zr.File)), folded: map[string]*zip.File{}, files: zr.File}
 	for _, f := range zr.File {
 		if f.Flags&1 != 0 {
-			return KindUnknown, Failf(ReasonEncrypted, "the archive is password-protected")
+			return KindUnknown, Failf(ReasonEncrypted, "the archive is password-protected; extract it and add its files")
 		}
 		name := strings.TrimPrefix(strings.ReplaceAll(f.Name, `\`, "/"), "/")
 		if a.byName[name] == nil {
@@ -52,7 +52,7 @@ func (j *Job) DetectArchive() (Kind, error) {
 	case a.Has("META-INF/container.xml"):
 		return KindEPUB, nil
 	}
-	return KindUnknown, a.refuse()
+	return KindArchive, a.refuse()
 }
 
 // Has reports whether there is an entry of that name.

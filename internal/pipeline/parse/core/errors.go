@@ -35,7 +35,8 @@ func Failf(reason, format string, args ...any) error {
 
 // TextTooLarge is the error for exceeding Limits.TextBytes or Limits.Blocks.
 func TextTooLarge(l Limits) error {
-	return Failf(ReasonTextTooLarge, "the text is larger than %d bytes or has more than %d blocks", l.TextBytes, l.Blocks)
+	return Failf(ReasonTextTooLarge, "the extracted text is larger than %d bytes or has more than %d paragraphs; "+
+		"split the file into smaller ones (for a table, with the header row in each)", l.TextBytes, l.Blocks)
 }
 
 // TooDeep is the error for exceeding Limits.Depth.

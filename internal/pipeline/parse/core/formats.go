@@ -34,6 +34,7 @@ const (
 	KindXLS      Kind = ".xls"
 	KindPPT      Kind = ".ppt"
 	KindMSG      Kind = ".msg"
+	KindArchive  Kind = ".zip"
 	KindPicture  Kind = "picture" // known by its content alone
 )
 

@@ -17,7 +17,8 @@ func Refuse(name, advice string) error {
 	return Failf(ReasonUnsupported, "this is %s, which is not supported; %s", name, advice)
 }
 
-// refuse names a zip file that holds none of the formats that are read.
+// refuse names a zip file that holds none of the formats that are read. It returns nil for a plain archive,
+// unless that is embedded in another file or claims to be a document.
 func (a *Archive) refuse() error {
 	has := func(prefix string) bool {
 		for name := range a.byName {
@@ -28,7 +29,7 @@ func (a *Archive) refuse() error {
 		return false
 	}
 	switch {
-	case has("Index/Document.iwa"), a.Has("Index.zip"), a.Has("index.apxl"), has("QuickLook/"):
+	case has("Index/Document.iwa"), a.byName["Index.zip"] != nil, a.Has("index.apxl"), has("QuickLook/"):
 		return Refuse("a Pages, Numbers or Keynote document", "export it as docx, xlsx, pptx or PDF")
 	case has("visio/"):
 		return Refuse("a Visio drawing", AdviceExport)
@@ -36,6 +37,8 @@ func (a *Archive) refuse() error {
 		return Refuse("an XPS document", "convert it to PDF")
 	case a.Has("META-INF/MANIFEST.MF"):
 		return Refuse("an executable", AdviceNone)
+	case a.Job.Depth == 0 && !a.Has("[Content_Types].xml") && (a.Job.DeclaredKind() == KindArchive || !a.Job.FormatOf(a.Job.DeclaredKind()).Binary):
+		return nil
 	}
 	return Refuse("a zip archive", AdviceUnpack)
 }

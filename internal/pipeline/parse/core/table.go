@@ -14,6 +14,9 @@ const RowHeads = -1
 // RepeatBytes is the longest text of a merged cell that is repeated for each of its columns.
 const RepeatBytes = 80
 
+// maxTitleBytes is the most text above a table's header that each chunk of the table repeats.
+const maxTitleBytes = 300
+
 // TableText writes the rows of a table, a line each. With a header every cell is
 // named by its column ("Price: 3; Colour: red"), so that a line makes sense alone
 // when a chunk holds only some of the rows. Keys and values read "Room: 12".
@@ -26,6 +29,7 @@ type TableText struct {
 	Delimited bool // its reader warns of overlong rows, which says more than that they are uneven
 	Guessed   bool // a header was taken for no better reason than that
 	Overlong  int  // rows with values to the right of the header
+	Compact   bool // the first header is written once, and its rows with bars; chunks repeat it
 	uneven    bool // rows did not fit their header
 	fit       tableFit
 	Used      []bool // the columns that have text, if all rows are known beforehand
@@ -38,6 +42,10 @@ type TableText struct {
 	named   []bool // the columns whose name was written
 	numeric []bool // the columns whose first value is a number
 	mayName bool   // the first line may be a header, though it was not taken as one
+
+	headEnd int // end of the titles and compact header that precede the first table's rows
+	tables  int // headers so far
+	second  int // start of the second table
 }
 
 // Add writes a row, or holds it back while the header is looked for. It keeps cells.
@@ -113,6 +121,12 @@ func (t *TableText) goesOn(rows [][]string) bool {
 // WithHeader writes rows, of which [from, to) are the header and those before it titles.
 func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error {
 	t.decided, t.held = true, nil
+	atStart := t.Len() == 0
+	if to > from {
+		if t.tables++; t.tables == 2 {
+			t.second = t.Len()
+		}
+	}
 	for _, row := range rows[:from] {
 		if err := t.title(lim, row, to > from); err != nil {
 			return err
@@ -122,6 +136,15 @@ func (t *TableText) WithHeader(lim Limits, rows [][]string, from, to int) error 
 		t.endHeader()
 		t.header, t.keyed = joinHeader(rows[from:to]), false
 		t.named, t.numeric = make([]bool, len(t.header)), nil
+		if t.Compact = t.Compact && atStart; t.Compact {
+			t.names(0, len(t.header))
+			if err := t.barRow(lim, t.header); err != nil {
+				return err
+			}
+		}
+		if atStart && (t.Compact || t.Len() <= maxTitleBytes) {
+			t.headEnd = t.Len()
+		}
 		for _, row := range rows[to:min(to+1, len(rows))] {
 			for _, cell := range row {
 				t.numeric = append(t.numeric, isNumeric(cell))
@@ -192,12 +215,16 @@ func (t *TableText) row(lim Limits, cells []string) error {
 	case t.keyed:
 		t.line(cellAt(cells, first))
 	default:
-		if t.Len() > 0 {
-			t.WriteByte('\n')
-		}
-		return t.bars(lim, cells, 0)
+		return t.barRow(lim, cells)
 	}
 	return t.within(lim)
+}
+
+func (t *TableText) barRow(lim Limits, cells []string) error {
+	if t.Len() > 0 {
+		t.WriteByte('\n')
+	}
+	return t.bars(lim, cells, 0)
 }
 
 // bars writes the cells from a column on, each in its place.
@@ -231,6 +258,9 @@ func (t *TableText) namedRow(lim Limits, cells []string) error {
 		t.Overlong++
 	}
 	t.fit.see(t.header, cells)
+	if t.Compact {
+		return t.barRow(lim, cells)
+	}
 	before := "\n"
 	if t.Len() == 0 {
 		before = ""
@@ -289,6 +319,9 @@ func (b *Builder) TableOf(t *TableText) error {
 		*b.Job.Uneven = true
 	}
 	n := len(b.Blocks)
+	if t.headEnd > 0 && t.Len() > t.headEnd {
+		return b.headedTable(t)
+	}
 	if err := b.Add(pipeline.BlockTable, 0, t.String()); err != nil || len(b.Blocks) == n {
 		return err
 	}
@@ -299,6 +332,20 @@ func (b *Builder) TableOf(t *TableText) error {
 		}
 	}
 	return nil
+}
+
+// headedTable adds the first table with the lines that its chunks repeat, and any others as another block.
+func (b *Builder) headedTable(t *TableText) error {
+	n, text := len(b.Blocks), t.String()
+	end := OrDefault(t.second, len(text))
+	if err := b.Add(pipeline.BlockTable, 0, text[:end]); err != nil || len(b.Blocks) == n {
+		return err
+	}
+	head := strings.TrimSpace(StripControl(strings.ToValidUTF8(text[:t.headEnd], "\uFFFD"))) // as Add stores it
+	if block := &b.Blocks[n]; head != "" && block.Start+len(head) < block.End {
+		block.Header = block.Start + len(head)
+	}
+	return b.Add(pipeline.BlockTable, 0, text[end:])
 }
 
 // Table adds rows, of which the first heads are known to name the columns; with

@@ -70,7 +70,7 @@ func addTable(b *core.Builder, t htmlTable) error {
 		return err
 	}
 	if !t.aligned || t.heads != 0 {
-		return b.Table(t.rows, t.heads)
+		return b.LaidOutTable(t.rows, t.heads)
 	}
 	text := core.TableText{Used: core.UsedColumns(t.rows)}
 	if err := text.WithHeader(b.Job.Limits, t.rows, 0, 0); err != nil {

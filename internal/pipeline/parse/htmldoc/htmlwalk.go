@@ -14,7 +14,8 @@ import (
 // gathers until a block element begins or ends.
 type htmlWalk struct {
 	b      *core.Builder // nil: all text gathers as that of one heading or cell
-	inline strings.Builder
+	inline core.Line
+	style  core.RunStyle
 	item   bool     // the next flush is the first text of a list item
 	number string   // of that item, and of those that begin with it
 	list   htmlList // the innermost one
@@ -52,14 +53,31 @@ func (w *htmlWalk) write(text string) {
 		w.inline.WriteString(w.number)
 		w.number = ""
 	}
-	w.inline.WriteString(text)
+	w.inline.Add(text, w.style)
+}
+
+func (w *htmlWalk) space() { w.inline.Add(" ", core.RunStyle{}) }
+
+// runStyle returns the style of the text in n, whose parent has the style outer.
+func runStyle(n *html.Node, outer core.RunStyle) core.RunStyle {
+	var shift, decoration string
+	if hasAttribute(n, "style") {
+		shift, decoration = styleOf(n, "vertical-align"), core.FirstOf(styleOf(n, "text-decoration"), styleOf(n, "text-decoration-line"))
+	}
+	return core.RunStyle{
+		Raised:  outer.Raised || n.DataAtom == atom.Sup || shift == "super",
+		Lowered: outer.Lowered || n.DataAtom == atom.Sub || shift == "sub",
+		Struck:  outer.Struck || n.DataAtom == atom.Del || n.DataAtom == atom.S || n.DataAtom == atom.Strike || strings.Contains(decoration, "line-through"),
+	}
 }
 
 // element handles one element by its role.
 func (w *htmlWalk) element(n *html.Node) error {
+	defer func(outer core.RunStyle) { w.style = outer }(w.style)
+	w.style = runStyle(n, w.style)
 	switch {
 	case isDropped(n):
-		w.inline.WriteByte(' ')
+		w.space()
 		return nil
 	case !IsBlockElement(n.DataAtom):
 		return w.inlineElement(n)
@@ -93,18 +111,13 @@ func (w *htmlWalk) element(n *html.Node) error {
 func (w *htmlWalk) inlineElement(n *html.Node) error {
 	switch {
 	case n.DataAtom == atom.Br:
-		w.inline.WriteString(lineBreak)
+		w.inline.Add(lineBreak, core.RunStyle{})
 	case n.DataAtom == atom.Input, n.DataAtom == atom.Select:
 		w.write(" " + enteredValue(n) + " ")
 		return nil
-	case n.DataAtom == atom.Sup:
-		// Without a mark, ten to the second would read as 102.
-		if s := w.inline.String(); s != "" && s[len(s)-1] >= '0' && s[len(s)-1] <= '9' && core.StartsLikeNumber(firstText(n)) {
-			w.inline.WriteByte('^')
-		}
 	case n.DataAtom == atom.Button, n.Namespace == "svg" && n.Data == "text":
-		w.inline.WriteByte(' ')
-		defer w.inline.WriteByte(' ')
+		w.space()
+		defer w.space()
 	}
 	return w.children(n)
 }
@@ -150,7 +163,7 @@ const lineBreak = "\x00"
 // flush makes a block of the inline text gathered so far.
 func (w *htmlWalk) flush() error {
 	if w.b == nil {
-		w.inline.WriteByte(' ')
+		w.space()
 		return nil
 	}
 	if w.inline.Len() == 0 {
@@ -180,7 +193,7 @@ func (w *htmlWalk) flush() error {
 
 // textOf is all text below n, on one line.
 func textOf(n *html.Node) string {
-	var w htmlWalk
+	w := htmlWalk{style: runStyle(n, core.RunStyle{})}
 	_ = w.children(n) // only a builder fails
 	return core.Collapse(visibleText(strings.ReplaceAll(w.inline.String(), lineBreak, " ")))
 }

@@ -10,7 +10,7 @@ import (
 
 // docxParagraph is a paragraph while it is read.
 type docxParagraph struct {
-	text   officeLine
+	text   core.Line
 	props  *core.XMLNode
 	format docxFormat
 	run    docxFormat    // of the open run
@@ -85,7 +85,7 @@ func (d *docxReader) write(p *docxParagraph, text string) error {
 		return nil
 	}
 	d.stress.count(text, p.run.bold == "true")
-	p.text.add(text, p.run.position == "superscript")
+	p.text.Add(text, core.RunStyle{Raised: p.run.position == "superscript", Lowered: p.run.position == "subscript", Struck: p.run.struck == "true"})
 	return d.spend(len(text))
 }
 
@@ -96,7 +96,7 @@ func (d *docxReader) inlines(w *core.XMLWalk, p *docxParagraph) error {
 func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagraph) error {
 	switch e.Name.Local {
 	case "r":
-		p.run, p.font = docxFormat{bold: p.format.bold, hidden: p.format.hidden}, ""
+		p.run, p.font = docxFormat{bold: p.format.bold, hidden: p.format.hidden, struck: p.format.struck}, ""
 		err := d.inlines(w, p)
 		p.run = docxFormat{}
 		return err
@@ -170,7 +170,7 @@ func (d *docxReader) detail(n *core.XMLNode, p *docxParagraph) error {
 	case "rPr":
 		own := d.styles.resolve(docxFormatOf(nil, n), n.At("rStyle").Val())
 		p.run.bold, p.run.hidden = core.FirstOf(own.bold, p.run.bold), core.FirstOf(own.hidden, p.run.hidden)
-		p.run.position = own.position
+		p.run.position, p.run.struck = own.position, core.FirstOf(own.struck, p.run.struck)
 		p.font = n.At("rFonts").Attribute("ascii")
 	case "oMath":
 		return d.write(p, ommlText(n))

@@ -19,6 +19,7 @@ type docxFormat struct {
 	bold      string
 	hidden    string
 	position  string
+	struck    string
 	headed    bool // a style of tables that sets the first row apart
 }
 
@@ -33,7 +34,16 @@ func docxFormatOf(paragraph, run *core.XMLNode) docxFormat {
 		outline: paragraph.At("outlineLvl").Val(),
 		list:    paragraph.At("numPr", "numId").Val(), listLevel: paragraph.At("numPr", "ilvl").Val(),
 		bold: state(run.At("b")), hidden: state(run.At("vanish")), position: run.At("vertAlign").Val(),
+		struck: state(core.OrDefault(struckBy(run.At("dstrike")), run.At("strike"))),
 	}
+}
+
+// struckBy returns a property if it is switched on, or nil.
+func struckBy(n *core.XMLNode) *core.XMLNode {
+	if n.On() {
+		return n
+	}
+	return nil
 }
 
 // headingLevel maps Word's 0..8 to heading levels; 9 is body text.
@@ -83,6 +93,7 @@ func (s docxStyles) resolve(f docxFormat, id string) docxFormat {
 		f.list, f.listLevel = core.FirstOf(f.list, base.list), core.FirstOf(f.listLevel, base.listLevel)
 		f.bold, f.hidden = core.FirstOf(f.bold, base.bold), core.FirstOf(f.hidden, base.hidden)
 		f.position, f.headed = core.FirstOf(f.position, base.position), f.headed || base.headed
+		f.struck = core.FirstOf(f.struck, base.struck)
 		id = base.basedOn
 	}
 	return f

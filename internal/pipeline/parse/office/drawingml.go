@@ -11,13 +11,15 @@ import (
 
 // drawingLine is the text of a paragraph of a slide, chart or diagram.
 func drawingLine(p *core.XMLNode) string {
-	var line officeLine
+	var line core.Line
 	for _, n := range p.Children() {
 		switch n.LocalName() {
 		case "r", "fld":
-			line.add(officeSymbolsIn(n.At("t").Content(), n.At("rPr", "sym").Attribute("typeface")), core.XMLInt(n.At("rPr").Attribute("baseline"), 0) > 0)
+			shift, strike := core.XMLInt(n.At("rPr").Attribute("baseline"), 0), n.At("rPr").Attribute("strike")
+			line.Add(officeSymbolsIn(n.At("t").Content(), n.At("rPr", "sym").Attribute("typeface")),
+				core.RunStyle{Raised: shift > 0, Lowered: shift < 0, Struck: strike == "sngStrike" || strike == "dblStrike"})
 		case "br":
-			line.WriteByte('\n')
+			line.Add("\n", core.RunStyle{})
 		case "m":
 			line.WriteString(mathJoin(n.All("oMath"), ommlText, "\n"))
 		case "AlternateContent":

@@ -13,6 +13,7 @@ const (
 	sprmInTable, sprmRowEnd, sprmDepth, sprmDeeper               = 0x2416, 0x2417, 0x6649, 0x664A
 	sprmInnerCellEnd, sprmInnerRowEnd, sprmElsewhere             = 0x244B, 0x244C, 0x6646
 	sprmCells, sprmHeadRow, sprmMergeDown, sprmMergeAcross       = 0xD608, 0x3404, 0xD62B, 0x5624
+	sprmStrike, sprmDoubleStrike, sprmScript                     = 0x0837, 0x2A53, 0x2A48
 	sprmDeleted, sprmHidden, sprmSymbol, sprmFont                = 0x0800, 0x083C, 0x6A09, 0x4A4F
 	sprmPlace, sprmTitlePage, sprmTabs, sprmBold                 = 0x6A03, 0x300A, 0xC615, 0x0835
 	sprmOldNumber, sprmOldLevel, sprmOldSymbol                   = 12, 13, 74
@@ -31,6 +32,7 @@ type docPara struct {
 
 type docRun struct {
 	bold, deleted, hidden bool
+	style                 core.RunStyle
 	font, place           int
 	symbol                rune
 }
@@ -205,6 +207,10 @@ func (d *docReader) runOf(lists ...core.Octets) docRun {
 				r.bold = on
 			case sprmHidden:
 				r.hidden = on
+			case sprmStrike, sprmDoubleStrike:
+				r.style.Struck = r.style.Struck || on
+			case sprmScript:
+				r.style.Raised, r.style.Lowered = v.U8(0) == 1, v.U8(0) == 2
 			case sprmFont:
 				r.font = v.U16(0)
 			case sprmPlace:

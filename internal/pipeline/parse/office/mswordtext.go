@@ -22,7 +22,7 @@ type docStory struct {
 	*docReader
 	flow   *flow
 	mark   string // of the note that this is
-	text   strings.Builder
+	text   core.Line
 	stress officeStress
 	raw    []byte // of an old file, not yet decoded
 	half   rune   // the first of two surrogates
@@ -154,7 +154,7 @@ func (s *docStory) write(text string) {
 		s.passed.hidden = s.passed.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
 		s.stress.count(text, s.run.bold)
-		if s.text.WriteString(text); len(s.fields) > 0 {
+		if s.text.Add(text, s.run.style); len(s.fields) > 0 {
 			s.fields[len(s.fields)-1].shown = true
 		}
 	}

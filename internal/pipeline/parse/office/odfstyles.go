@@ -17,6 +17,7 @@ type odfStyle struct {
 	weight  string
 	display string
 	raised  bool
+	strike  string // style of the line through the text
 }
 
 const odfNoList = " "
@@ -64,6 +65,7 @@ func odfStyleOf(n *core.XMLNode) odfStyle {
 		display: core.FirstOf(n.At("text-properties").Attribute("display"), n.At("table-properties").Attribute("display")),
 	}
 	s.font = strings.TrimRight(core.FirstOf(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")), "1")
+	s.strike = n.At("text-properties").Attribute("text-line-through-style")
 	shift, _, _ := strings.Cut(n.At("text-properties").Attribute("text-position"), " ")
 	s.raised = shift == "super" || core.XMLInt(strings.TrimSuffix(shift, "%"), 0) > 0
 	name := core.FirstOf(n.Attribute("display-name"), strings.ReplaceAll(n.Attribute("name"), "_20_", " "))
@@ -114,6 +116,7 @@ func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 // over fills what s leaves open from the style that lies under it.
 func (s odfStyle) over(base odfStyle) odfStyle {
 	s.list, s.font, s.raised = core.FirstOf(s.list, base.list), core.FirstOf(s.font, base.font), s.raised || base.raised
+	s.strike = core.FirstOf(s.strike, base.strike)
 	s.weight, s.display = core.FirstOf(s.weight, base.weight), core.FirstOf(s.display, base.display)
 	return s
 }

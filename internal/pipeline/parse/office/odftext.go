@@ -90,7 +90,7 @@ func (r *odfReader) forms(w *core.XMLWalk) error {
 
 // odfParagraph is a paragraph while it is read.
 type odfParagraph struct {
-	text  officeLine
+	text  core.Line
 	space bool          // the text ends in white space of the XML, of which a run counts once
 	label string        // its number, where the file stores it
 	after *core.Builder // frames that are anchored in it
@@ -132,7 +132,7 @@ func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
 		return nil
 	}
 	r.stress.count(text, style.weight == "bold" || core.XMLInt(style.weight, 0) >= 600)
-	p.text.add(officeSymbolsIn(text, style.font), style.raised)
+	p.text.Add(officeSymbolsIn(text, style.font), core.RunStyle{Raised: style.raised, Struck: style.strike != "" && style.strike != "none"})
 	p.space = false
 	return r.spend(len(text))
 }

@@ -174,23 +174,3 @@ func (o *officeReader) margin(b, body *core.Builder) error {
 	})
 	return includeAside(b, p)
 }
-
-// officeLine is the text of a paragraph while it is read.
-type officeLine struct {
-	strings.Builder
-	raised bool // its end is
-}
-
-// add keeps a raised number apart from one before it: ten to the sixth is not 106.
-func (l *officeLine) add(text string, raised bool) {
-	if text == "" {
-		return
-	}
-	digit := func(c byte) bool { return c >= '0' && c <= '9' }
-	before, number := l.String(), strings.TrimLeft(text, "-−–+")
-	if raised && !l.raised && before != "" && digit(before[len(before)-1]) && (number == "" || digit(number[0])) {
-		l.WriteByte('^')
-	}
-	l.WriteString(text)
-	l.raised = raised
-}

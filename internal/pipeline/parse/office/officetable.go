@@ -128,7 +128,7 @@ func (t *officeTable) header() int {
 // and lists.
 func (t *officeTable) addTo(b *core.Builder) error {
 	if t.wide {
-		return b.Table(t.Rows, t.header())
+		return b.LaidOutTable(t.Rows, t.header())
 	}
 	for _, cell := range t.frame {
 		if err := b.Include(cell, 0); err != nil {

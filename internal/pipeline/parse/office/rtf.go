@@ -48,6 +48,7 @@ type rtfState struct {
 	font, wideFont, language, standIns int
 	wide                               bool // characters of two bytes, which have a font of their own
 	bold, deleted, hidden, notWrapped  bool
+	run                                core.RunStyle
 	para                               rtfPara
 }
 
@@ -60,12 +61,13 @@ type rtfPara struct {
 // rtfStory is a text of its own: the body, a note, a header, a text box.
 type rtfStory struct {
 	*flow
-	text, label strings.Builder
-	stress      officeStress
-	labelled    bool
-	rows        [2]flowRow // layouts of the outermost table and of one inside of it
-	nested      int        // which of them is being given
-	cell        flowCell
+	text     core.Line
+	label    strings.Builder
+	stress   officeStress
+	labelled bool
+	rows     [2]flowRow // layouts of the outermost table and of one inside of it
+	nested   int        // which of them is being given
+	cell     flowCell
 }
 
 // ParseRTF extracts the body of an RTF document, then its notes and comments, then headers and footers.
@@ -280,7 +282,8 @@ func (r *rtfReader) write(text string) {
 	case r.hidden:
 		r.passed.hidden = r.passed.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
-		to = &r.story.text
+		r.story.text.Add(text, r.run)
+		r.spent += len(text)
 		r.story.stress.count(text, r.bold)
 		if r.field != nil && text != "" {
 			r.field.shown = true

@@ -218,6 +218,11 @@ func (r *rtfReader) characterWord(w rtfWord) bool {
 		r.language = w.n
 	case "plain":
 		r.font, r.wideFont, r.wide, r.bold, r.hidden, r.deleted = -1, -1, false, false, false, false
+		r.run = core.RunStyle{}
+	case "strike", "striked":
+		r.run.Struck = w.on()
+	case "super", "sub", "nosupersub":
+		r.run.Raised, r.run.Lowered = w.name == "super", w.name == "sub"
 	case "b":
 		r.bold = w.on()
 	case "v":

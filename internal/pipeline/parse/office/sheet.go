@@ -209,7 +209,7 @@ func (w *workbook) table() error {
 		seen[c.column] = true
 	}
 	l := sheetLayout{columns: slices.Sorted(maps.Keys(seen)), waiting: w.merges}
-	t := core.TableText{List: true}
+	t := core.TableText{List: true, Compact: w.b.Job.CompactTables}
 	for from, to, n := 0, 0, 0; from < len(w.cells); from, n = to, n+1 {
 		row := w.cells[from].row
 		for to < len(w.cells) && w.cells[to].row == row {

@@ -150,15 +150,21 @@ func (x xlsxReader) sharedTexts(part string) error {
 
 // cellRuns reads a text of runs, without the hints at how it is spoken.
 func cellRuns(w *core.XMLWalk) (string, error) {
-	var all strings.Builder
+	var all core.Line
+	var style core.RunStyle
 	var child func(xml.StartElement) error
 	child = func(e xml.StartElement) error {
-		switch e.Name.Local {
-		case "r":
+		switch val := core.Attr(e, "val"); e.Name.Local {
+		case "r", "rPr":
+			style = core.RunStyle{}
 			return w.Children(child)
+		case "strike":
+			style.Struck = val == "" || core.XMLTrue(val)
+		case "vertAlign":
+			style.Raised, style.Lowered = val == "superscript", val == "subscript"
 		case "t":
 			return w.Mixed(child, func(t xml.CharData) error {
-				all.Write(t)
+				all.Add(string(t), style)
 				return nil
 			})
 		}

@@ -27,7 +27,7 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		sep = sniffSeparator(text, usual)
 	}
 	r := csvReader{rest: text, sep: sep}
-	table := core.TableText{List: true, Delimited: true}
+	table := core.TableText{List: true, Delimited: true, Compact: j.CompactTables}
 	for r.rest != "" {
 		if r.rows%core.AliveEvery == 0 {
 			if err := j.Alive(); err != nil {

@@ -21,6 +21,8 @@ func ParseJSON(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	switch {
 	case isJSONFeed(t.Text):
 		return parseJSONFeed(j, t)
+	case isSlackDay(t.Text):
+		return parseSlackDay(j, t)
 	case isNotebook(t.Text):
 		return ParseNotebook(j, t)
 	}

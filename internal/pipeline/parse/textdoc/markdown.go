@@ -14,14 +14,24 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// ParseMarkdown finds the blocks of Markdown in their source.
+// ParseMarkdown finds the blocks of Markdown in their source. The text is the source, except that
+// front matter becomes plain lines, and Base64 data, anchors and the syntax of MDX are removed.
 //
 // Only goldmark's block parsers run: inline markup stays in the text, so that
 // offsets hold, and the inline parsers are where hostile input costs quadratic
 // time (unclosed brackets, runs of emphasis). Nesting of quotations and lists,
 // which costs lines × depth, is capped before the parser sees it.
 func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
+	if t.Text = withoutEmbeddedData(t.Text); len(t.Text) > j.Limits.TextBytes {
+		return nil, core.TextTooLarge(j.Limits)
+	}
 	front := frontMatterEnd(t.Text)
+	meta, fields, isFrontMatter := frontMatter(t.Text[:front])
+	body := t.Text
+	if isFrontMatter {
+		body = strings.Repeat(" ", max(0, front-len(fields))) + t.Text[front:] // keeps the offsets of what follows
+	}
+	t.Text, front = fields+withoutMarkup(body, j.Extension() == ".mdx"), len(fields)
 	m, err := markdownBlocks(j, t.Text, front)
 	if err != nil {
 		return nil, err
@@ -30,7 +40,7 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Metadata = frontMatter(t.Text[:front])
+	out.Metadata = meta
 	out.Title = core.FirstOf(out.Metadata["title"], m.title)
 	out.Language = core.FirstOf(core.LanguageTag(out.Metadata["lang"]), core.LanguageTag(out.Metadata["language"]), out.Language)
 	return out, nil
@@ -51,7 +61,7 @@ func markdownBlocks(j *core.Job, src string, front int) (*markdown, error) {
 	doc := markdownParser().Parse(text.NewReader(body))
 	m := &markdown{src: src}
 	if front > 0 {
-		m.add(pipeline.BlockCode, 0, 0, front)
+		m.add(pipeline.BlockParagraph, 0, 0, front-1)
 	}
 	if err := ast.Walk(doc, m.visit); err != nil {
 		return nil, core.Fail(core.ReasonMalformed, "the Markdown could not be parsed", err)
@@ -288,35 +298,4 @@ func markerLen(s string) int {
 		return n
 	}
 	return 0
-}
-
-// frontMatterEnd is the end of a leading block between "---" lines, 0 if none.
-func frontMatterEnd(src string) int {
-	first := strings.TrimRight(strings.SplitN(src, "\n", 2)[0], " \t\r")
-	if first != "---" && first != "+++" {
-		return 0
-	}
-	for pos, line := range Lines(src) {
-		switch line = strings.TrimRight(line, " \t\r"); {
-		case pos == 0:
-		case line == first || first == "---" && line == "...":
-			return pos + len(line)
-		case pos > 64<<10:
-			return 0
-		}
-	}
-	return 0
-}
-
-// frontMatter reads the flat "key: value" and "key = value" lines.
-func frontMatter(src string) map[string]string {
-	meta := map[string]string{}
-	for _, line := range Lines(src) {
-		i := strings.IndexAny(line, ":=")
-		if i <= 0 || core.IsSpaceByte(line[0]) || line[0] == '-' || line[0] == '#' || len(meta) >= core.MaxMetadata {
-			continue
-		}
-		core.SetMeta(meta, strings.ToLower(strings.TrimSpace(line[:i])), strings.Trim(strings.TrimSpace(line[i+1:]), `"'`))
-	}
-	return meta
 }

@@ -1,0 +1,93 @@
+package core
+
+import (
+	"regexp"
+	"strings"
+)
+
+// RunStyle is the formatting of a run of text that changes its meaning.
+type RunStyle struct{ Raised, Lowered, Struck bool }
+
+// Line collects the runs of a paragraph. It keeps scripts apart from the number before them ("10^6", not
+// "106"), and marks struck text as Markdown does ("~~90~~ 70", not "9070").
+type Line struct {
+	strings.Builder
+	last    RunStyle
+	pending string // white space at the end of struck text, which goes after the closing mark
+}
+
+const struckMark = "~~"
+
+// Add appends a run.
+func (l *Line) Add(text string, style RunStyle) {
+	body := strings.TrimSpace(text)
+	if body == "" && l.last.Struck {
+		l.pending += text
+		return
+	}
+	if body == "" {
+		l.WriteString(text)
+		return
+	}
+	at := strings.Index(text, body)
+	space, trailing := l.pending+text[:at], text[at+len(body):]
+	if l.last.Struck && !style.Struck {
+		l.WriteString(struckMark)
+	}
+	if space == "" {
+		space = l.separator(body, style)
+	}
+	l.WriteString(space)
+	if style.Struck && !l.last.Struck {
+		l.WriteString(struckMark)
+	}
+	l.WriteString(body)
+	if l.last, l.pending = style, ""; style.Struck {
+		l.pending = trailing
+	} else {
+		l.WriteString(trailing)
+	}
+}
+
+var (
+	// scriptBase matches the end of a number or word. Short words are units or symbols, as in m2.
+	scriptBase = regexp.MustCompile(`(\d[.,)%]?|\pL{4}[.,)]?)$`)
+	scriptText = regexp.MustCompile(`^([-−–+]?\d|[-−–+]$|[nkx]$)`)
+)
+
+// separator returns what must stand between the text so far and a run that touches it.
+func (l *Line) separator(run string, style RunStyle) string {
+	before := l.Builder.String()
+	if style == l.last || before == "" {
+		return ""
+	}
+	before = before[max(0, len(before)-16):]
+	digits := isDigitByte(before[len(before)-1]) && isDigitByte(run[0])
+	switch {
+	case style.Struck != l.last.Struck:
+		if IsSpaceByte(before[len(before)-1]) || strings.ContainsAny(run[:1], ".,;:!?)") || strings.HasSuffix(before, "(") {
+			return ""
+		}
+		return " "
+	case style.Raised && scriptText.MatchString(run) && scriptBase.MatchString(before):
+		return "^"
+	case style.Lowered && digits:
+		return "_"
+	case digits:
+		return " "
+	}
+	return ""
+}
+
+func isDigitByte(c byte) bool { return c >= '0' && c <= '9' }
+
+// String returns the text so far.
+func (l *Line) String() string {
+	if l.last.Struck {
+		return l.Builder.String() + struckMark + l.pending
+	}
+	return l.Builder.String()
+}
+
+// Reset empties the line.
+func (l *Line) Reset() { *l = Line{} }
