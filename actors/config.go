@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
+	"granary.dev/granary/internal/pipeline/unpack"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/tracing"
 )
@@ -39,6 +40,7 @@ type Config struct {
 	Asker          grain.Asker
 	Owner          grain.Ownership // nil: single node
 	Parser         ingest.Parser
+	NewScratch     func() (unpack.Scratch, error) // temporary files for archives; nil: archives are refused
 	Fetcher        ingest.Fetcher
 	Sites          *site.Crawler
 	Embedder       models.Embedder // default for new knowledge bases

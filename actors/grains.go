@@ -48,7 +48,7 @@ func New(d Config) *Grains {
 	if d.LocalModels != nil {
 		offered.Local = models.NewLocal(*d.LocalModels, d.Embedder, d.Format, d.Logger)
 	}
-	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, Fetcher: d.Fetcher,
+	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, NewScratch: d.NewScratch, Fetcher: d.Fetcher,
 		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep})
 	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
 		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, OnSearch: d.OnSearch})

@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"errors"
 	"iter"
+	"path"
 	"strconv"
 	"strings"
 
@@ -54,6 +56,32 @@ func (k *KB) list(ctx context.Context, request *granaryv1.ListDocumentsRequest) 
 func (k *KB) Document(ctx context.Context, id string) (*granaryv1.Document, error) {
 	answer, err := Call(ctx, k.client.docs.GetDocument, &granaryv1.GetDocumentRequest{Name: k.name(id)})
 	return answer.GetDocument(), err
+}
+
+// Markdown returns the extracted text of a document as Markdown, with headings, lists and tables.
+func (k *KB) Markdown(ctx context.Context, id string) (string, error) {
+	request := &granaryv1.GetDocumentTextRequest{Name: k.name(id), MaxBytes: 1 << 20, Format: granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN}
+	var text strings.Builder
+	for {
+		part, err := Call(ctx, k.client.docs.GetDocumentText, request)
+		switch {
+		case err != nil:
+			return "", err
+		case part.GetFormat() != request.GetFormat():
+			return "", errors.New("the server does not support Markdown; upgrade it")
+		case request.GetOffset() > 0 && part.GetVersion() != request.GetVersion():
+			return "", errors.New("the document changed while it was being read; try again")
+		}
+		text.WriteString(part.GetText())
+		if request.Offset, request.Version = part.GetNextOffset(), part.GetVersion(); request.GetOffset() == 0 {
+			return text.String(), nil
+		}
+	}
+}
+
+// Members iterates over the documents that were extracted from a ZIP or tar archive.
+func (k *KB) Members(ctx context.Context, archive string) iter.Seq2[*granaryv1.Document, error] {
+	return k.list(ctx, &granaryv1.ListDocumentsRequest{Parent: k.ID, PageSize: listMost, OriginPrefix: "granary-archive://" + path.Base(archive) + "/"})
 }
 
 // Remove deletes up to 1,000 documents by their ids or resource names. Missing documents are ignored.

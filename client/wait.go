@@ -12,20 +12,43 @@ import (
 // listMost is how many hashes, and documents, a list takes.
 const listMost = 1000
 
-// Wait blocks until the documents are processed. The error lists the documents that failed.
+// Wait blocks until the documents are processed, including the members of archives. The error lists the
+// documents that failed.
 func (k *KB) Wait(ctx context.Context, documents ...*granaryv1.Document) error {
-	w := waiting{left: map[string]*granaryv1.Document{}}
+	w := &waiting{left: map[string]*granaryv1.Document{}}
+	if err := k.waitFor(ctx, w, documents); err != nil {
+		return err
+	}
+	var members []*granaryv1.Document
+	for _, name := range w.empty {
+		for d, err := range k.Members(ctx, name) {
+			if err != nil {
+				return err
+			}
+			if d.GetArchive() == name && d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
+				members = append(members, d)
+			}
+		}
+	}
+	if err := k.waitFor(ctx, w, members); err != nil {
+		return err
+	}
+	return errors.Join(w.failed...)
+}
+
+// waitFor blocks until the processing of the documents has ended, and records the outcomes in w.
+func (k *KB) waitFor(ctx context.Context, w *waiting, documents []*granaryv1.Document) error {
 	for _, d := range documents {
 		w.left[d.GetName()] = d
 		w.settle(d.GetName(), d.GetVersion(), d.GetState(), d.GetError())
 	}
 	if len(w.left) == 0 {
-		return errors.Join(w.failed...)
+		return nil
 	}
 	first := true
 	for message, err := range k.messages(ctx, &granaryv1.WatchEventsRequest{}) {
 		if err == nil && first {
-			first, err = false, k.reread(ctx, &w) // what happened before the stream began
+			first, err = false, k.reread(ctx, w) // what happened before the stream began
 		}
 		if err != nil {
 			return err
@@ -36,13 +59,14 @@ func (k *KB) Wait(ctx context.Context, documents ...*granaryv1.Document) error {
 			break
 		}
 	}
-	return errors.Join(w.failed...)
+	return nil
 }
 
 // waiting are documents whose end is awaited.
 type waiting struct {
 	left   map[string]*granaryv1.Document
 	failed []error
+	empty  []string // documents without text, which may be archives
 }
 
 func (w *waiting) settle(name string, version int64, state granaryv1.DocumentState, why *granaryv1.DocumentError) {
@@ -51,7 +75,9 @@ func (w *waiting) settle(name string, version int64, state granaryv1.DocumentSta
 		return
 	}
 	switch state {
-	case granaryv1.DocumentState_DOCUMENT_STATE_READY, granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY:
+	case granaryv1.DocumentState_DOCUMENT_STATE_READY:
+	case granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY:
+		w.empty = append(w.empty, name)
 	case granaryv1.DocumentState_DOCUMENT_STATE_FAILED, granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED,
 		granaryv1.DocumentState_DOCUMENT_STATE_DELETING:
 		if why == nil {

@@ -164,6 +164,9 @@ func (s documents) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextR
 	if reply.GetText() == nil {
 		return nil, errReply
 	}
+	if req.GetFormat() == v1.TextFormat_TEXT_FORMAT_MARKDOWN && reply.GetText().GetFormat() != req.GetFormat() {
+		return nil, kb.UpgradeUnfinished() // a node of an earlier release ignored the field
+	}
 	return reply.GetText(), nil
 }
 

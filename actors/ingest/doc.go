@@ -4,6 +4,8 @@
 //	  │                            │                                 │
 //	FetchedReport             ChunkedReport                     IndexedReport
 //
+// The run of an archive stores its files and sends them in [MembersReport]s, instead of chunks.
+//
 // A [Build] reindexes a document for another generation. [Job.Forecast] predicts processing time from
 // a cost model that the node's runs feed.
 //

@@ -30,7 +30,7 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content k
 	span.SetInt("chunks", len(rows))
 	defer func() { span.End(failureOf(ctx, err)) }()
 	model := j.Model.Name()
-	report := &IndexedReport{RunID: j.id(), Chunks: len(rows), Model: model, Vectors: j.Vectors, Content: content}
+	report := &IndexedReport{RunID: j.id(), Chunks: len(rows), Model: model, Vectors: j.Vectors, Content: content, Members: j.members}
 	if len(rows) == 0 {
 		j.Report(report)
 		j.Pipeline.ObserveStep(ctx, StepDocument, j.began)

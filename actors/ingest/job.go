@@ -44,6 +44,7 @@ type Job struct {
 	LowPriority bool     // no user is waiting for the document
 	Batchable   bool     // the document is part of a backlog, so its writes may be batched
 
+	members    map[string]bool // paths of the files of an archive
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase
@@ -100,7 +101,7 @@ func (j *Job) process(ctx context.Context) error {
 		return ignoreStopped(err)
 	}
 	if len(input.stored) == 0 {
-		input.stored, err = j.storeChunks(ctx, input.chunks, input.content)
+		input.stored, err = j.storeChunks(ctx, input)
 		if err == nil || errors.Is(err, errStopped) {
 			j.recordCost(phaseKeywords, len(input.chunks), len(input.chunks), j.watch.takeSample())
 		}
@@ -143,7 +144,8 @@ func (j *Job) acquireSlot(ctx context.Context, slots *sched.Scheduler, w sched.W
 }
 
 // storeChunks stores the chunks and reports them with their keyword index.
-func (j *Job) storeChunks(ctx context.Context, chunks []pipeline.Chunk, content kb.Content) (rows []journal.Chunk, err error) {
+func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []journal.Chunk, err error) {
+	chunks, content := input.chunks, input.content
 	ctx, span := j.startStageSpan(ctx, spanDocument)
 	span.SetInt("chunks", len(chunks))
 	defer func() { span.End(failureOf(ctx, err)) }()
@@ -162,7 +164,7 @@ func (j *Job) storeChunks(ctx context.Context, chunks []pipeline.Chunk, content 
 	}
 	j.Chunked = &Chunked{Rows: rows, Keywords: segment}
 	decided := make(chan bool, 1)
-	j.Report(&ChunkedReport{RunID: j.id(), Chunked: *j.Chunked, Model: j.Model.Name(), Content: content, Decided: decided})
+	j.Report(&ChunkedReport{RunID: j.id(), Chunked: *j.Chunked, Model: j.Model.Name(), Content: content, FrontMatter: input.frontMatter, Decided: decided})
 	return rows, j.awaitDecision(ctx, decided)
 }
 
@@ -171,7 +173,7 @@ func chunkRows(chunks []pipeline.Chunk, title, model string) []journal.Chunk {
 	rows := make([]journal.Chunk, len(chunks))
 	for i, c := range chunks {
 		rows[i] = journal.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
-			Headings: c.Headings, Language: c.Language, Kind: uint8(c.Kind), Hash: chunk.Hash(c, title), Model: model}
+			Headings: c.Headings, Language: c.Language, Kind: uint8(c.Kind), Layout: c.Layout, Hash: chunk.Hash(c, title), Model: model}
 	}
 	return rows
 }

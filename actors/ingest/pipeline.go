@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/unpack"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -56,6 +57,7 @@ type Meters interface {
 type BlobStore interface {
 	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
+	DeleteBlob(ctx context.Context, tenant, id string) error
 }
 
 // ChunkStore is the part of [journal.ChunkStore] that runs use.
@@ -76,6 +78,8 @@ type Config struct {
 	Parser  Parser
 	Fetcher Fetcher
 	Slots   *sched.Scheduler
+	// NewScratch creates the temporary files for unpacking an archive. If it is nil, archives are refused.
+	NewScratch func() (unpack.Scratch, error)
 	// EmbedSlots limit embedding. They differ from Slots if the embedder does not use this node's CPUs.
 	EmbedSlots *sched.Scheduler
 	Meters     Meters // nil: vector operations are not limited

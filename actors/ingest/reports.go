@@ -49,9 +49,10 @@ type FetchedReport struct {
 type ChunkedReport struct {
 	RunID
 	Chunked
-	Model   string
-	Content kb.Content
-	Decided chan bool // true continues the run, false stops it
+	Model       string
+	Content     kb.Content
+	FrontMatter map[string]string
+	Decided     chan bool // true continues the run, false stops it
 }
 
 // IndexedReport reports that all chunks and vectors are stored. It ends a successful run.
@@ -63,6 +64,7 @@ type IndexedReport struct {
 	Vectors  string // external vector store that also has the vectors; empty: none
 	Content  kb.Content
 	Segment  *search.Segment // keywords and vectors; nil if there are no chunks
+	Members  map[string]bool // paths of an archive's files; earlier members that are not listed get deleted
 }
 
 // PausedReport ends a run that yielded its permit to a more urgent document.

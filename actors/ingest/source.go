@@ -12,13 +12,15 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/markdown"
 )
 
 // runInput is the input of the embedding stage: either chunks that an earlier run stored, or new ones.
 type runInput struct {
-	stored  []journal.Chunk
-	chunks  []pipeline.Chunk
-	content kb.Content
+	stored      []journal.Chunk
+	chunks      []pipeline.Chunk
+	content     kb.Content
+	frontMatter map[string]string
 }
 
 // loadOrParse loads the chunks of an earlier run, or else fetches, parses and chunks the source.
@@ -55,8 +57,17 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	if err != nil {
 		return input, err
 	}
+	if parsed.IsArchive() {
+		if j.members, parsed.Warnings, err = j.expandArchive(ctx, source); err != nil {
+			return input, err
+		}
+	}
 	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
-	return runInput{chunks: chunks, content: ContentOf(parsed)}, nil
+	input = runInput{chunks: chunks, content: ContentOf(parsed)}
+	if parsed.MediaType == "text/markdown" {
+		input.frontMatter = parsed.Metadata
+	}
+	return input, nil
 }
 
 // storedChunks returns the chunks that an earlier run stored.
@@ -131,6 +142,7 @@ func (j *Job) parseAndChunk(ctx context.Context, source kb.Source) (*pipeline.Pa
 	j.reportStage(kb.StateChunking, 0)
 	chunks, err := chunk.Split(parsed, j.Options)
 	if err == nil {
+		markdown.SetLayouts(parsed.Blocks, chunks)
 		j.Pipeline.ObserveStep(ctx, StepParse, start)
 	}
 	return parsed, chunks, err

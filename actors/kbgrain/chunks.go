@@ -3,6 +3,7 @@ package kbgrain
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -13,6 +14,7 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/markdown"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -98,13 +100,16 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 	reply := func(out *granaryv1.GetDocumentTextResponse) *nodev1.KnowledgeBaseReply {
+		if wantsMarkdown(r) {
+			out.Format = r.GetFormat()
+		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Text{Text: out}}
 	}
 	v := readableVersion(m, d, r.GetVersion())
 	live := cmp.Or(d.FormerContent(v).Live, d.Live)
 	if v != 0 && (live == nil || live.Version != v) {
 		if rows, ok := g.texts.find(d.ID, v); ok {
-			g.reply(c, reply(textPart(rows, v, r)))
+			g.reply(c, reply(textPart(rows, v, d.Content.MediaType, r)))
 			return
 		}
 	}
@@ -117,7 +122,7 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		if err != nil {
 			return nil, err
 		}
-		return reply(textPart(rows, live.Version, r)), nil
+		return reply(textPart(rows, live.Version, live.MediaType, r)), nil
 	})
 }
 
@@ -152,18 +157,45 @@ func readTextChunks(ctx context.Context, store journal.ChunkStore, scope journal
 }
 
 // textPart cuts the requested range out of a document's chunks.
-func textPart(rows []journal.Chunk, version int64, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
+func textPart(rows []journal.Chunk, version int64, mediaType string, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
 	out := &granaryv1.GetDocumentTextResponse{Offset: r.GetOffset(), Version: version}
 	if len(rows) > 0 {
 		out.TotalBytes = int64(rows[len(rows)-1].End)
 	}
-	if out.GetOffset() < out.GetTotalBytes() {
-		out.Text = assembleText(rows, int(out.GetOffset()), textLimit(r))
-		for out.Text != "" && !utf8.RuneStart(out.Text[0]) { // an offset inside a character moves to the next one
-			out.Text, out.Offset = out.Text[1:], out.Offset+1
-		}
+	if out.GetOffset() >= out.GetTotalBytes() {
+		return out
+	}
+	offset, limit := int(out.GetOffset()), textLimit(r)
+	if wantsMarkdown(r) {
+		rows = wholeChunks(rows, offset, limit)
+		limit = rows[len(rows)-1].End - offset
+	}
+	out.Text = assembleText(rows, offset, limit)
+	for out.Text != "" && !utf8.RuneStart(out.Text[0]) { // an offset inside a character moves to the next one
+		out.Text, out.Offset = out.Text[1:], out.Offset+1
+	}
+	if end := out.GetOffset() + int64(len(out.GetText())); end < out.GetTotalBytes() {
+		out.NextOffset = end
+	}
+	if wantsMarkdown(r) {
+		out.Text = markdown.Render(markdown.Part{MediaType: mediaType, Text: out.GetText(), Offset: int(out.GetOffset()), Chunks: storeio.PipelineChunks(rows)})
 	}
 	return out
+}
+
+func wantsMarkdown(r *granaryv1.GetDocumentTextRequest) bool {
+	return r.GetFormat() == granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
+}
+
+// wholeChunks returns the chunks that end within limit bytes after offset, and at least one. The last of
+// rows must end after offset.
+func wholeChunks(rows []journal.Chunk, offset, limit int) []journal.Chunk {
+	rows = rows[slices.IndexFunc(rows, func(c journal.Chunk) bool { return c.End > offset }):]
+	n := 1
+	for n < len(rows) && rows[n].End <= offset+limit {
+		n++
+	}
+	return rows[:n]
 }
 
 // assembleText reconstructs up to limit bytes of extracted text from chunks. Gaps between chunks become whitespace.

@@ -30,6 +30,8 @@ func (r *runner) receiveReport(m ingest.Report) {
 		}
 	case *ingest.FetchedReport:
 		r.receiveFetched(m)
+	case *ingest.MembersReport:
+		r.receiveMembers(m)
 	case *ingest.ChunkedReport:
 		events, err := r.kb.ChunksWritten(id.Doc, id.Version, id.Attempt, len(m.Rows), m.Model, m.Content)
 		if err == nil {
@@ -39,6 +41,9 @@ func (r *runner) receiveReport(m ingest.Report) {
 				events = append(events, &kb.DocumentPaused{ID: id.Doc, Version: id.Version})
 			}
 		}
+		if err == nil && r.cfg.Format() >= kb.FormatThird {
+			events = append(r.kb.SetFrontMatter(id.Doc, m.FrontMatter), events...)
+		}
 		r.recordOutcome(id, "chunk", events, err, m.Decided)
 	case *ingest.IndexedReport:
 		events, err := r.kb.IndexWritten(id.Doc, id.Version, id.Attempt, m.Chunks, m.Embedded, m.Model, m.Content)
@@ -47,6 +52,9 @@ func (r *runner) receiveReport(m ingest.Report) {
 		}
 		if err == nil && m.Segment != nil {
 			r.index.AddSegment(id.Attempt, m.Model, m.Segment)
+		}
+		if err == nil {
+			events = append(r.kb.DropMembers(id.Doc, m.Members), events...)
 		}
 		r.recordOutcome(id, "index", events, err, nil)
 	case *ingest.PausedReport:
@@ -62,6 +70,9 @@ func (r *runner) reject(m ingest.Report) {
 	case *ingest.FetchedReport:
 		m.Decided <- false
 		r.discardSource(m)
+	case *ingest.MembersReport:
+		m.Decided <- false
+		r.discardMembers(m, nil)
 	case *ingest.ChunkedReport:
 		m.Decided <- false
 	}

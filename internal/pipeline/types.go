@@ -62,6 +62,7 @@ type Chunk struct {
 	Headings []string // heading path from the outermost in
 	Language string   // ISO 639-1 code of this chunk, "" when unknown
 	Kind     BlockKind
+	Layout   string // where its blocks begin, for package markdown; "" when unknown
 }
 
 // Space names a vector space. Vectors of different spaces are never compared.

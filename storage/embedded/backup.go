@@ -20,7 +20,7 @@ var backupQueries = map[string]string{
 		FROM owner ORDER BY tenant, kind, id`,
 	"attempts": `SELECT tenant, uid, attempt, document, version FROM attempts WHERE gen > 0 ORDER BY tenant, uid, attempt`,
 	"chunks": `SELECT a.tenant, a.uid, a.attempt, c.ordinal, iif(typeof(c.hash) = 'blob', lower(hex(c.hash)), c.hash) AS hash, m.name AS model,
-			c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text
+			c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout
 		FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen CROSS JOIN models m ON m.number = c.model`,
 	// Attempts that are being deleted are left out, so their vectors must be too: nothing else would delete them.
 	"vectors": `SELECT s.tenant, s.uid, iif(typeof(v.hash) = 'blob', lower(hex(v.hash)), v.hash) AS hash, m.name AS model, v.space, v.data

@@ -12,13 +12,13 @@ import (
 
 // chunkColumns is what scanChunk reads.
 const chunkColumns = `c.ordinal, c.hash, (SELECT name FROM models WHERE number = c.model),
-	c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text`
+	c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout`
 
 func scanChunk(rows *sql.Rows, more ...any) (journal.Chunk, error) {
 	var c journal.Chunk
 	var headings string
 	dest := append([]any{&c.Ordinal, (*longHash)(&c.Hash), &c.Model, &c.Start, &c.End, &c.Page, &c.Kind,
-		&c.Language, &headings, &c.Text}, more...)
+		&c.Language, &headings, &c.Text, &c.Layout}, more...)
 	if err := rows.Scan(dest...); err != nil {
 		return c, classify(err)
 	}

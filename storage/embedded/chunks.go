@@ -164,10 +164,10 @@ func (p *chunkPut) insert(t *txn, chunks []journal.Chunk) error {
 		}
 		err = t.exec(`
 			INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at,
-			                    page, kind, language, headings, text)
-			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+			                    page, kind, language, headings, text, layout)
+			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 			p.attempt.Tenant, scope, p.number, p.gen, c.Ordinal, shortHash(c.Hash), model, c.Start, c.End,
-			c.Page, int64(c.Kind), c.Language, headings, c.Text)
+			c.Page, int64(c.Kind), c.Language, headings, c.Text, c.Layout)
 		if err != nil {
 			return err
 		}

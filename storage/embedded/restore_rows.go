@@ -153,10 +153,10 @@ func (l *loader) insertChunk() error {
 	if err != nil {
 		return err
 	}
-	return l.exec(`INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+	return l.exec(`INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		l.scope.key[0], scope, attempt, attempt, r.Int("ordinal"), shortHash(r.Text("hash")), model, r.Int("start_at"), r.Int("end_at"),
-		r.Int("page"), r.Int("kind"), r.Text("language"), r.Text("headings"), r.Text("text"))
+		r.Int("page"), r.Int("kind"), r.Text("language"), r.Text("headings"), r.Text("text"), r.Text("layout"))
 }
 
 func (l *loader) insertVectors() error {

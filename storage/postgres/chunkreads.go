@@ -9,14 +9,14 @@ import (
 )
 
 // chunkColumns is what scanChunk reads.
-const chunkColumns = `c.ordinal, c.hash, c.model, c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text`
+const chunkColumns = `c.ordinal, c.hash, c.model, c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout`
 
 func scanChunk(row pgx.CollectableRow, more ...any) (journal.Chunk, error) {
 	var c journal.Chunk
 	var headings string
 	var text []byte
 	dest := append([]any{&c.Ordinal, &c.Hash, &c.Model, &c.Start, &c.End, &c.Page, &c.Kind,
-		&c.Language, &headings, &text}, more...)
+		&c.Language, &headings, &text, &c.Layout}, more...)
 	if err := row.Scan(dest...); err != nil {
 		return c, err
 	}

@@ -50,15 +50,15 @@ const putNewChunks = `WITH guard AS MATERIALIZED (
 	ON CONFLICT (tenant, uid, attempt) DO NOTHING
 	RETURNING 1
 ), c AS (
-	INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text)
+	INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
 	SELECT $3, $8, $9, c.* FROM a, unnest($12::bigint[], $13::text[], $14::text[], $15::bigint[], $16::bigint[], $17::bigint[],
-		$18::smallint[], $19::text[], $20::text[], $21::bytea[]) AS c)
+		$18::smallint[], $19::text[], $20::text[], $21::bytea[], $22::text[]) AS c)
 	SELECT true FROM a`
 
 const insertChunks = `
-	INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text)
+	INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
 	SELECT $1, $2, $3, c.* FROM unnest($4::bigint[], $5::text[], $6::text[], $7::bigint[], $8::bigint[], $9::bigint[],
-		$10::smallint[], $11::text[], $12::text[], $13::bytea[]) AS c`
+		$10::smallint[], $11::text[], $12::text[], $13::bytea[], $14::text[]) AS c`
 
 // PutChunks implements journal.ChunkStore: all or nothing, and readers see the
 // old chunks until the commit.
@@ -122,6 +122,7 @@ func chunkColumnsOf(c []chunkRow) []any {
 		column(c, func(c *chunkRow) string { return c.Language }),
 		column(c, func(c *chunkRow) string { return c.headings }),
 		column(c, func(c *chunkRow) []byte { return []byte(c.Text) }),
+		column(c, func(c *chunkRow) string { return c.Layout }),
 	}
 }
 

@@ -25,7 +25,7 @@ func chunksOf(n int) []journal.Chunk {
 		}
 		if i%3 == 0 {
 			out[i].Headings = []string{"Chapter \"1\"", fmt.Sprintf("§ %d", i)}
-			out[i].Model = "use-lite"
+			out[i].Model, out[i].Layout = "use-lite", "A0p12"
 		}
 	}
 	return out

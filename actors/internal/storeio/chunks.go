@@ -34,7 +34,7 @@ func SegmentDoc(d *kb.Document, version int64, attempt string, c kb.Content, chu
 // PipelineChunk converts a stored chunk.
 func PipelineChunk(c journal.Chunk) pipeline.Chunk {
 	return pipeline.Chunk{Ordinal: c.Ordinal, Text: c.Text, Start: c.Start, End: c.End, Page: c.Page,
-		Headings: c.Headings, Language: c.Language, Kind: pipeline.BlockKind(c.Kind)}
+		Headings: c.Headings, Language: c.Language, Kind: pipeline.BlockKind(c.Kind), Layout: c.Layout}
 }
 
 // PipelineChunks converts stored chunks.

@@ -36,6 +36,9 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 	if d.Source.File != "" {
 		out.File = "files/" + d.Source.File
 	}
+	if archive := d.Archive(); archive != "" {
+		out.Archive = DocumentName(kbID, archive)
+	}
 	if d.Chunking != nil {
 		out.Chunking = ConfigProto(kb.Config{Chunking: *d.Chunking}).GetChunking()
 	}

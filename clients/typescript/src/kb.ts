@@ -17,8 +17,9 @@ import {
   AccessRuleService,
   type Document,
   DocumentService,
-  type DocumentState,
+  DocumentState,
   type ExplainAccessResponse,
+  TextFormat,
 } from "./v1.js";
 import { Waiting } from "./waiting.js";
 import { position, type WatchedEvent, type WatchOptions, watch } from "./watch.js";
@@ -73,8 +74,9 @@ export class KnowledgeBase {
     await Promise.all(Array.from({ length: options.atOnce ?? 4 }, work));
     if (options.wait) {
       await this.processed(new Waiting([...added.values()], failures), begin);
+      await this.processed(new Waiting(await this.membersOf([...added.values()]), failures), begin);
     }
-    if (items.length === 1 && failures.size > 0) {
+    if (items.length === 1 && items.some((item) => failures.has(item.source))) {
       throw failures.values().next().value;
     }
     const done = [...added.values()].filter((one) => !failures.has(one.source));
@@ -123,6 +125,18 @@ export class KnowledgeBase {
     return { case: "uploadToken", value: uploadToken } as const;
   }
 
+  private async membersOf(added: Added[]): Promise<Added[]> {
+    const members: Added[] = [];
+    for (const { source, document: archive } of added.filter((one) => one.document.state === DocumentState.READY_EMPTY)) {
+      for await (const document of this.members(archive.name)) {
+        if (document.archive === archive.name && document.state !== DocumentState.DELETING) {
+          members.push({ source: `${source}/${document.displayName}`, document, duplicate: false, updated: false });
+        }
+      }
+    }
+    return members;
+  }
+
   private async processed(waiting: Waiting, begin: string): Promise<void> {
     if (waiting.size === 0) {
       return;
@@ -156,7 +170,7 @@ export class KnowledgeBase {
   }
 
   /** Lists the documents in order of creation. */
-  async *documents(options: { states?: DocumentState[] } = {}): AsyncGenerator<Document> {
+  async *documents(options: { states?: DocumentState[]; originPrefix?: string } = {}): AsyncGenerator<Document> {
     for (let pageToken = ""; ; ) {
       const request = { parent: this.id, pageSize: 200, pageToken, ...options };
       const page = await this.granary.service(DocumentService).listDocuments(request);
@@ -166,6 +180,11 @@ export class KnowledgeBase {
         return;
       }
     }
+  }
+
+  /** Lists the documents that were extracted from a ZIP or tar archive, given by id or resource name. */
+  members(archive: string): AsyncGenerator<Document> {
+    return this.documents({ originPrefix: `granary-archive://${archive.split("/").pop()}/` });
   }
 
   /** Returns a document by id or resource name. */
@@ -199,6 +218,26 @@ export class KnowledgeBase {
       all += answer.text;
       offset = answer.offset + BigInt(new TextEncoder().encode(answer.text).length);
       if (!answer.text || offset >= answer.totalBytes) {
+        return all;
+      }
+    }
+  }
+
+  /** Returns the extracted text of a document as Markdown, with headings, lists and tables. */
+  async markdown(id: string): Promise<string> {
+    let all = "";
+    for (let offset = 0n, version = 0n; ; ) {
+      const request = { name: this.name(id), offset, version, maxBytes: 1 << 20, format: TextFormat.MARKDOWN };
+      const answer = await this.granary.service(DocumentService).getDocumentText(request);
+      if (answer.format !== request.format) {
+        throw new GranaryError("the server does not support Markdown; upgrade it");
+      }
+      if (offset > 0n && answer.version !== version) {
+        throw new GranaryError("the document changed while it was being read; try again");
+      }
+      all += answer.text;
+      ({ nextOffset: offset, version } = answer);
+      if (offset === 0n) {
         return all;
       }
     }

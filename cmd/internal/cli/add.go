@@ -37,9 +37,9 @@ func (a *app) docAdd() *cobra.Command {
 		Short: "Add documents from files, folders, URLs or standard input",
 		Long: `Adds documents to a knowledge base. SOURCE is one of:
 
-  file     the file, whatever its name
+  file     the file, whatever its name; each file in a ZIP or tar archive becomes a document
   folder   all files below it, except hidden and system files, node_modules, symbolic links,
-           images, and file types that contain no text
+           images, archives, and file types that contain no text
   'glob'   the matching files, except hidden ones
   URL      a web page (http or https), which the server fetches
   -        standard input

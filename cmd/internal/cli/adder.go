@@ -50,7 +50,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 		err = ad.remove(ctx, todo.gone)
 	}
 	if waiting != nil && ctx.Err() == nil && err == nil {
-		err = waiting.wait(ctx)
+		err = waiting.waitWithMembers(ctx)
 	}
 	ad.show.close()
 	if ctx.Err() != nil {
@@ -65,7 +65,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	case ad.failed > 0:
 		return &failure{message: fmt.Sprintf("%d of %d sources were not added", ad.failed, sources)}
 	case waiting != nil && waiting.failed > 0:
-		return &failure{message: fmt.Sprintf("%d of %d documents were not processed", waiting.failed, sources)}
+		return &failure{message: fmt.Sprintf("%d of %d documents were not processed", waiting.failed, waiting.failed+waiting.ready)}
 	}
 	return nil
 }

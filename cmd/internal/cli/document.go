@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sort"
@@ -250,15 +251,18 @@ func (o *output) chunks(chunks []*granaryv1.Chunk) error {
 }
 
 func (a *app) docText() *cobra.Command {
-	return &cobra.Command{
-		Use:     "text KB DOC",
-		Short:   "Print the text extracted from a document",
-		Long:    `Prints the extracted text. The byte offsets of chunks and search hits refer to this text.`,
-		Example: "  granary doc text handbook leave.md-1f3870be | less",
-		Args:    exactArgs("KB", "DOC"),
+	var markdown bool
+	cmd := &cobra.Command{
+		Use:   "text KB DOC",
+		Short: "Print the text extracted from a document",
+		Long: `Prints the extracted text. The byte offsets of chunks and search hits refer to the plain text, not to
+the output of --markdown.`,
+		Example: `  granary doc text handbook leave.md-1f3870be | less
+  granary doc text handbook report.pdf --markdown > report.md`,
+		Args: exactArgs("KB", "DOC"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := named(ctx, s, args[0], args[1], func(name string) (*granaryv1.GetDocumentTextResponse, error) {
-				return s.text(ctx, name)
+				return s.text(ctx, name, markdown)
 			})
 			if err != nil {
 				return err
@@ -271,12 +275,17 @@ func (a *app) docText() *cobra.Command {
 			})
 		}),
 	}
+	cmd.Flags().BoolVar(&markdown, "markdown", false, "print Markdown with headings, lists and tables")
+	return cmd
 }
 
 // text reads all of a document's text.
-func (s *session) text(ctx context.Context, name string) (*granaryv1.GetDocumentTextResponse, error) {
+func (s *session) text(ctx context.Context, name string, markdown bool) (*granaryv1.GetDocumentTextResponse, error) {
 	all := &granaryv1.GetDocumentTextResponse{}
 	req := &granaryv1.GetDocumentTextRequest{Name: name, MaxBytes: textPart}
+	if markdown {
+		req.Format = granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
+	}
 	var text strings.Builder
 	for {
 		part, err := call(ctx, s, s.docs.GetDocumentText, req)
@@ -286,10 +295,15 @@ func (s *session) text(ctx context.Context, name string) (*granaryv1.GetDocument
 		if req.GetOffset() > 0 && part.GetVersion() != all.GetVersion() {
 			return nil, &failure{message: "the document changed while it was being read; run the command again"}
 		}
-		all.Version, all.TotalBytes = part.GetVersion(), part.GetTotalBytes()
+		if part.GetFormat() != req.GetFormat() {
+			return nil, &failure{message: "the server does not support --markdown; upgrade it"}
+		}
+		all.Version, all.TotalBytes, all.Format = part.GetVersion(), part.GetTotalBytes(), part.GetFormat()
 		text.WriteString(part.GetText())
-		req.Offset += int64(len(part.GetText()))
-		if part.GetText() == "" || req.GetOffset() >= part.GetTotalBytes() {
+		if req.Offset += int64(len(part.GetText())); markdown { // earlier servers send no next offset for plain text
+			req.Offset = cmp.Or(part.GetNextOffset(), part.GetTotalBytes())
+		}
+		if part.GetText() == "" && !markdown || req.GetOffset() >= part.GetTotalBytes() {
 			all.Text = text.String()
 			return all, nil
 		}

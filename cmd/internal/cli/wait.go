@@ -37,6 +37,7 @@ type waiter struct {
 	last    map[string]*granaryv1.WatchEventsResponse // newest terminal event of documents not expected yet
 	told    map[string]bool                           // reasons to wait
 	changed chan struct{}                             // gets a token when expects shrinks
+	empty   []string                                  // documents without text, which may be archives
 	ready   int
 	same    int // of those: next versions of pages that proved to be as they were
 	failed  int
@@ -164,6 +165,9 @@ func (w *waiter) settle(doc string, e ending) {
 		return
 	}
 	delete(w.expects, doc)
+	if e.state == granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY {
+		w.empty = append(w.empty, doc)
+	}
 	if succeeded(e.state) {
 		w.ready++
 	} else {

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/unpack"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -117,6 +118,9 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 	req.Scratch = f
 	return p.pool.Parse(ctx, req)
 }
+
+// newScratch creates an encrypted temporary file for unpacking an archive.
+func (p *parser) newScratch() (unpack.Scratch, error) { return sandbox.NewScratch(p.dir, "source-*") }
 
 // roomError tells a full disk, which is no fault of the document's.
 func roomError(err error) error {

@@ -180,7 +180,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	own := &ownership{}
 	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
 	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, TTLStore: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
-		Parser: parse, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, OnStep: n.metrics.Steps.Took, OnInitialLoad: n.metrics.Steps.Filled, OnSearch: n.searched, Usage: n.store}
+		Parser: parse, NewScratch: parse.newScratch, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, OnStep: n.metrics.Steps.Took, OnInitialLoad: n.metrics.Steps.Filled, OnSearch: n.searched, Usage: n.store}
 	if err := n.openWebhookSender(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,6 +23,7 @@ type readIn struct {
 	ID       string `json:"id" jsonschema:"id returned by search, query or grep"`
 	Offset   *int64 `json:"offset,omitempty" jsonschema:"byte offset to start at: 0 for the beginning, or next_offset to continue"`
 	MaxChars int    `json:"max_chars,omitempty" jsonschema:"maximum characters to read (default 12000, at most 40000)"`
+	Markdown bool   `json:"markdown,omitempty" jsonschema:"format headings and tables as Markdown"`
 }
 
 func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error) {
@@ -34,7 +36,11 @@ func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error
 			return nil, mistaken("offset must not be negative.")
 		}
 	}
-	part, err := t.from(ctx, p, capped(in.MaxChars, readChars, maxReadChars))
+	format := v1.TextFormat_TEXT_FORMAT_UNSPECIFIED
+	if in.Markdown {
+		format = v1.TextFormat_TEXT_FORMAT_MARKDOWN
+	}
+	part, err := t.formatted(ctx, p, capped(in.MaxChars, readChars, maxReadChars), format)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +50,7 @@ func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error
 	if part.text == "" {
 		return nil, mistaken("offset is past the end of the text (%d bytes).", part.total)
 	}
-	head := fmt.Sprintf("%s, bytes %d to %d of %d", p.at(part.version, 0), part.from, part.from+int64(len(part.text)), part.total)
+	head := fmt.Sprintf("%s, bytes %d to %d of %d", p.at(part.version, 0), part.from, part.to, part.total)
 	if part.next() > 0 {
 		head += fmt.Sprintf("; next_offset: %d", part.next())
 	}
@@ -65,14 +71,15 @@ func capped(asked, usual, most int) int {
 // part is a part of a document's text.
 type part struct {
 	text         string
-	from, total  int64
+	from, to     int64 // offsets into the plain text
+	total        int64
 	version, was int64 // that of the text, and the one that was found
 }
 
 // next is where the text goes on; 0 if it does not.
 func (p part) next() int64 {
-	if end := p.from + int64(len(p.text)); end < p.total && p.text != "" {
-		return end
+	if p.to < p.total && p.text != "" {
+		return p.to
 	}
 	return 0
 }
@@ -93,11 +100,19 @@ func (p place) at(version, offset int64) place {
 
 // from reads a text from an offset on.
 func (t *tools) from(ctx context.Context, p place, most int) (part, error) {
-	r, err := t.Documents.GetDocumentText(ctx, &v1.GetDocumentTextRequest{Name: p.name(), Offset: p.offset, MaxBytes: int32(most), Version: p.version})
+	return t.formatted(ctx, p, most, v1.TextFormat_TEXT_FORMAT_UNSPECIFIED)
+}
+
+func (t *tools) formatted(ctx context.Context, p place, most int, format v1.TextFormat) (part, error) {
+	r, err := t.Documents.GetDocumentText(ctx, &v1.GetDocumentTextRequest{Name: p.name(), Offset: p.offset, MaxBytes: int32(most), Version: p.version, Format: format})
 	if err != nil {
 		return part{}, err
 	}
-	return part{text: r.GetText(), from: r.GetOffset(), total: r.GetTotalBytes(), version: r.GetVersion(), was: p.version}, nil
+	out := part{text: r.GetText(), from: r.GetOffset(), to: r.GetOffset() + int64(len(r.GetText())), total: r.GetTotalBytes(), version: r.GetVersion(), was: p.version}
+	if r.GetFormat() == v1.TextFormat_TEXT_FORMAT_MARKDOWN {
+		out.text, out.to = strings.TrimLeft(out.text, "\n"), cmp.Or(r.GetNextOffset(), out.total)
+	}
+	return out, nil
 }
 
 // part reads a whole text or, if it is longer than that, what is around a place in it.

@@ -62,6 +62,7 @@ type Chunk struct {
 	Headings []string
 	Language string
 	Kind     uint8
+	Layout   string // kinds and offsets of its blocks, without any text; "" if unknown
 	Hash     string // SHA-256 in hex of the text that is embedded: the checkpoint key
 	Model    string // id of the embedding model; "" until embedded
 }

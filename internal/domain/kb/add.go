@@ -60,7 +60,7 @@ func (k *KB) addContent(r AddRequest) (Addition, error) {
 		return Addition{}, err
 	}
 	switch {
-	case r.Distinct:
+	case r.Distinct && k.fromOrigin(r.Origin).Archive() == "": // an imported archive may have added its member already
 		return k.addDistinct(r)
 	case r.Format == FormatFirst:
 		return k.addFirst(r)
@@ -258,7 +258,7 @@ func (k *KB) mergedDescription(r AddRequest, d *Document) Description {
 	is := d.description()
 	is.Name = firstOf(r.Name, is.Name)
 	if len(r.Metadata) > 0 {
-		is.Metadata, is.Types = r.Metadata, r.Types
+		is.Metadata, is.Types = d.withFrontMatter(r.Metadata), r.Types
 	}
 	if !r.ExpireAt.IsZero() {
 		is.ExpireAt = r.ExpireAt

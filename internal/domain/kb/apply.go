@@ -264,6 +264,8 @@ func (k *KB) account(old, now *Document) {
 	k.formerBytes += now.formerBytes() - old.formerBytes()
 	k.countAccess(now, 1) // first, so that a rule that stays in use is not dropped
 	k.countAccess(old, -1)
+	k.countMember(old, -1)
+	k.countMember(now, 1)
 	k.countBatch(old, -1)
 	k.countBatch(now, 1)
 	k.schedule(old, now)

@@ -48,6 +48,7 @@ type KB struct {
 
 	fileBytes  int64             // total size of the tenant files that documents use
 	batches    map[string]*batch // nil until a batch is added
+	members    map[string]int32  // number of members by archive; nil while there are none
 	tombstones []tombstone       // recently deleted documents, for pagination; not in snapshots
 
 	versions       versionRetention

@@ -84,8 +84,8 @@ class KnowledgeBase(Asking):
             raise fatal[0]
         if wait:
             failures.update(self._processed(added, begin))
-        if len(what) == 1 and failures:
-            raise next(iter(failures.values()))
+        if len(what) == 1 and what[0].source in failures:
+            raise failures[what[0].source]
         done = [added[item.source] for item in what if item.source in added and item.source not in failures]
         if failures:
             raise AddFailed(done, failures)
@@ -146,7 +146,17 @@ class KnowledgeBase(Asking):
         return ""
 
     def _processed(self, added: dict[str, Added], begin: str) -> dict[str, Exception]:
-        """Waits until the documents are processed, and returns the failures."""
+        """Waits until the documents and the members of archives are processed, and returns the failures."""
+        failures = self._ended(added, begin)
+        members: dict[str, Added] = {}
+        for one in added.values():
+            if one.document.state == v1.DocumentState.READY_EMPTY:
+                for member in self.members(one.document.name):
+                    if member.archive == one.document.name and member.state != v1.DocumentState.DELETING:
+                        members[member.name] = Added(f"{one.source}/{member.display_name}", member, False, False)
+        return failures | self._ended(members, begin)
+
+    def _ended(self, added: dict[str, Added], begin: str) -> dict[str, Exception]:
         waiting = Waiting(added)
         if waiting.left:
             with closing(self.watch(resume_token=begin)) as events:
@@ -233,7 +243,16 @@ class KnowledgeBase(Asking):
 
     def documents(self, *, states: list[v1.DocumentState] | None = None) -> Iterator[v1.Document]:
         """Lists the documents in order of creation."""
-        request = v1.ListDocumentsRequest(parent=self.id, states=states or [], page_size=200)
+        for document in self._list(v1.ListDocumentsRequest(parent=self.id, states=states or [], page_size=200)):
+            yield document
+
+    def members(self, archive: str) -> Iterator[v1.Document]:
+        """Lists the documents that were extracted from a ZIP or tar archive, given by id or resource name."""
+        prefix = f"granary-archive://{archive.rpartition('/')[2]}/"
+        for document in self._list(v1.ListDocumentsRequest(parent=self.id, origin_prefix=prefix, page_size=1000)):
+            yield document
+
+    def _list(self, request: v1.ListDocumentsRequest) -> Iterator[v1.Document]:
         while True:
             page = self._api.document.list_documents(request)
             for document in page.documents:
@@ -272,6 +291,21 @@ class KnowledgeBase(Asking):
             parts.append(part.text)
             request.offset = part.offset + len(part.text.encode())
             if not part.text or request.offset >= part.total_bytes:
+                return "".join(parts)
+
+    def markdown(self, id: str) -> str:
+        """Returns the extracted text of a document as Markdown, with headings, lists and tables."""
+        request = v1.GetDocumentTextRequest(name=self._name(id), max_bytes=1 << 20, format=v1.TextFormat.MARKDOWN)
+        parts = []
+        while True:
+            part = self._api.document.get_document_text(request)
+            if part.format != request.format:
+                raise GranaryError("the server does not support Markdown; upgrade it")
+            if request.offset and part.version != request.version:
+                raise GranaryError("the document changed while it was being read; try again")
+            parts.append(part.text)
+            request.offset, request.version = part.next_offset, part.version
+            if not part.next_offset:
                 return "".join(parts)
 
     def remove(self, *ids: str) -> None:

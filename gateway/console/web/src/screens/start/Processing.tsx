@@ -19,6 +19,8 @@ const meanings: Partial<Record<DocumentState, string>> = {
   [DocumentState.READY_EMPTY]: "No text found. Try another file",
 };
 
+const archiveTypes = /^application\/(zip|gzip|zstd|x-tar|x-bzip2)$/;
+
 /** The newest documents, live on their way to being found. */
 export default function Processing({ kb, documents }: { kb: string; documents: Document[] }): ReactNode {
   const [advances, setAdvances] = useState<Record<string, Advance>>({});
@@ -49,10 +51,12 @@ function Row({ document, advance }: { document: Document; advance?: Advance }): 
   const newer = advance?.version === document.version && advance.state >= document.state;
   const { state, fraction, waitReason } = newer ? advance : { ...document, fraction: document.progress };
   const name = document.displayName || idOf(document.name);
+  const unpacked = state === DocumentState.READY_EMPTY && archiveTypes.test(document.mediaType);
+  const meaning = unpacked ? "An archive. Its files are separate documents" : meanings[state];
   const facts = [
     bytes(document.sizeBytes),
     document.chunkCount > 0 && count(document.chunkCount, "chunk"),
-    document.error?.message || (waitReason ? `Waiting: ${words(waitReason)}` : meanings[state]),
+    document.error?.message || (waitReason ? `Waiting: ${words(waitReason)}` : meaning),
   ];
   return (
     <Stack gap={4} role="group" aria-label={name} aria-live="polite">

@@ -1,0 +1,201 @@
+package kb
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// An archive is a document without text whose files, its members, are documents of their own. A member's
+// origin names its archive, so the link needs no stored field and survives an export.
+
+const memberScheme = "granary-archive://"
+
+// MemberOrigin returns the origin of the file at a path in an archive.
+func MemberOrigin(archive, path string) string { return memberScheme + archive + "/" + path }
+
+// Archive returns the id of the archive that the document was extracted from, or "".
+func (d *Document) Archive() string {
+	if d == nil {
+		return ""
+	}
+	return archiveOf(d.Origin)
+}
+
+func archiveOf(origin string) string {
+	rest, isMember := strings.CutPrefix(origin, memberScheme)
+	if id, _, ok := strings.Cut(rest, "/"); isMember && ok && ValidDocumentID(id) {
+		return id
+	}
+	return ""
+}
+
+// countMember adds a document to the count of its archive's members, or subtracts it.
+func (k *KB) countMember(d *Document, by int32) {
+	archive := d.Archive()
+	if archive == "" || d.State == StateDeleting {
+		return
+	}
+	if k.members == nil {
+		k.members = make(map[string]int32)
+	}
+	if k.members[archive] += by; k.members[archive] == 0 {
+		delete(k.members, archive)
+	}
+	if len(k.members) == 0 {
+		k.members = nil
+	}
+}
+
+// Member is a stored file of an archive.
+type Member struct {
+	Path   string
+	ID     string // the id of a new document, if it is free
+	Source Source
+}
+
+// AddMembers decides, atomically, to add or update members on behalf of their archive's run. They get the
+// archive's access rule, expiry, chunking and batch, and new ones its metadata. complete fills in what all
+// additions need. Errors are [ErrStale], an [*AllotmentShortfall], or an [*Error] that fails the archive.
+func (k *KB) AddMembers(id string, version int64, attempt string, members []Member, complete func(AddRequest) AddRequest) ([]Event, error) {
+	archive, err := k.currentRun(id, version, attempt, StateReadyEmpty)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]AddRequest, len(members))
+	for i, m := range members {
+		r := complete(AddRequest{Origin: MemberOrigin(id, m.Path), Source: m.Source, OnDuplicate: DuplicateReturn,
+			Access: archive.Access(), ExpireAt: archive.ExpireAt, Chunking: archive.Chunking, Batch: archive.Batch})
+		if r.Format < FormatThird { // earlier releases would not apply the archive's deletion and rule to its members
+			return nil, UpgradeUnfinished()
+		}
+		if k.fromOrigin(r.Origin) == nil {
+			r.Name, r.Metadata, r.Types = m.Path, archive.Metadata, archive.Types
+		}
+		if k.Document(m.ID) == nil {
+			r.NewID = m.ID
+		}
+		list[i] = r
+	}
+	added, err := k.AddAll(list)
+	if batch, ok := errors.AsType[*BatchAddError](err); ok {
+		if refusal, ok := errors.AsType[*Error](batch.Err); ok {
+			return nil, Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s", members[batch.Index].Path, refusal.Message)
+		}
+	}
+	var events []Event
+	for _, a := range added {
+		events = append(events, a.Events...)
+	}
+	return events, err
+}
+
+// DropMembers decides the deletion of the members that the indexed version of a document does not have.
+// paths is empty for a version that is no archive.
+func (k *KB) DropMembers(id string, paths map[string]bool) (events []Event) {
+	if k.members[id] == 0 {
+		return nil
+	}
+	prefix := MemberOrigin(id, "")
+	for _, d := range k.docs {
+		if path, ok := strings.CutPrefix(d.Origin, prefix); ok && !paths[path] && d.State != StateDeleting && d.ID != id {
+			events = append(events, &DocumentDeleteRequested{ID: d.ID})
+		}
+	}
+	return events
+}
+
+// documentChange is what a list of events does to one document.
+type documentChange struct {
+	deleted     *DocumentDeleteRequested
+	access      *DocumentAccessChanged
+	description *Description
+}
+
+func changesOf(events []Event) map[string]documentChange {
+	changes := make(map[string]documentChange)
+	for _, e := range events {
+		id := Subject(e)
+		c := changes[id]
+		switch e := e.(type) {
+		case *DocumentDeleteRequested:
+			c.deleted = e
+		case *DocumentAccessChanged:
+			c.access = e
+		case *DocumentUpdated:
+			c.description = &e.Description
+		case *DocumentAdded:
+			c.description = &Description{Metadata: e.Metadata, Types: e.Types, ExpireAt: e.ExpireAt}
+		default:
+			continue
+		}
+		changes[id] = c
+	}
+	return changes
+}
+
+// WithMembers returns the events followed by their consequences for the members of archives. Members are
+// deleted with their archive, and follow changes of its metadata and expiry. They follow a change of its
+// access rule unless they have a rule of their own.
+func (k *KB) WithMembers(events []Event) []Event {
+	affected := false
+	for _, e := range events {
+		affected = affected || k.members[Subject(e)] > 0
+	}
+	if !affected {
+		return events
+	}
+	changes := changesOf(events)
+	events = events[:len(events):len(events)]
+	for _, d := range k.docs {
+		change, changed := changes[d.Archive()]
+		archive, own := k.Document(d.Archive()), changes[d.ID]
+		if !changed || archive == nil || d.State == StateDeleting || own.deleted != nil {
+			continue
+		}
+		if change.deleted != nil {
+			events = append(events, &DocumentDeleteRequested{ID: d.ID, By: change.deleted.By, Expired: change.deleted.Expired})
+			continue
+		}
+		if change.access != nil && own.access == nil && d.Source.File == "" && (d.Rule == archive.Rule || d.Rule == "") {
+			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: change.access.Access})
+		}
+		if change.description != nil && own.description == nil {
+			if is := d.following(archive.description(), *change.description); !is.same(d.description()) {
+				events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
+			}
+		}
+	}
+	return events
+}
+
+// following returns a member's description with the changes that its archive's description went through.
+func (d *Document) following(was, now Description) Description {
+	is := d.description()
+	if !was.ExpireAt.Equal(now.ExpireAt) {
+		is.ExpireAt = now.ExpireAt
+	}
+	texts, types := make(map[string]string), make(ValueTypes)
+	for key, text := range now.Metadata {
+		if old, had := was.Metadata[key]; !had || old != text || was.Types[key] != now.Types[key] {
+			texts[key] = text
+			if typ, typed := now.Types[key]; typed {
+				types[key] = typ
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(d.Metadata)) {
+		_, had := was.Metadata[key]
+		_, has := now.Metadata[key]
+		if _, set := texts[key]; set || had && !has || len(texts) == MaxMetadata {
+			continue
+		}
+		texts[key] = d.Metadata[key]
+		if typ, typed := d.Types[key]; typed {
+			types[key] = typ
+		}
+	}
+	is.Metadata, is.Types = cloneOrNil(texts), cloneOrNil(types)
+	return is
+}
