@@ -11,7 +11,7 @@ import (
 func (f ruleFixture) expand(edit func(*AddRequest), paths ...string) error {
 	d := f.Document("export")
 	if !d.Running {
-		f.apply([]Event{&DocumentStarted{ID: d.ID, Version: d.Version, Attempt: "run"}}, nil)
+		f.apply([]Event{&DocumentStarted{ID: d.ID, Version: d.Version, Attempt: "run", Stage: StateParsing}}, nil)
 	}
 	var members []Member
 	for _, path := range paths {

@@ -172,8 +172,16 @@ func (t *TableText) title(lim Limits, cells []string, newHeader bool) error {
 // endHeader writes the names of the columns that had no value.
 func (t *TableText) endHeader() {
 	var rest []string
+	written := "" // the last name that had a value; spacer columns under the same merged cell share all or part of it
 	for i, name := range t.header {
-		if !t.named[i] && (i == 0 || name != t.header[i-1]) {
+		if t.named[i] {
+			written = name
+			continue
+		}
+		if i+1 < len(t.header) && t.named[i+1] && strings.HasPrefix(t.header[i+1]+" ", name+" ") {
+			continue
+		}
+		if (i == 0 || name != t.header[i-1]) && !strings.HasPrefix(written+" ", name+" ") {
 			rest = append(rest, name)
 		}
 	}

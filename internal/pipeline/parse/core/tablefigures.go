@@ -136,5 +136,11 @@ func (b *Builder) LaidOutTable(rows [][]string, heads int) error {
 	if signs && heads > 0 && heads < len(rows) {
 		widenNames(rows[:heads], rows[heads:])
 	}
+	for _, row := range rows[:min(max(heads, 0), len(rows))] {
+		if unit := cellAt(row, 0); strings.HasPrefix(unit, "(") && unitNote.MatchString(unit) { // it does not name the first column
+			row[0] = ""
+			return b.Table(slices.Insert(rows, 0, []string{unit}), heads+1)
+		}
+	}
 	return b.Table(rows, heads)
 }
