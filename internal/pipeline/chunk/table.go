@@ -1,6 +1,10 @@
 package chunk
 
-import "granary.dev/granary/internal/pipeline"
+import (
+	"strings"
+
+	"granary.dev/granary/internal/pipeline"
+)
 
 // repeatedHeader is the table header that a chunk repeats before its first row.
 type repeatedHeader struct {
@@ -59,6 +63,9 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 		rows[0].start = header.start
 	}
 	w := wideRows{packer: p, block: b, header: header, lines: names}
+	if !strings.Contains(text[header.start:header.end], "|") || !strings.Contains(text[header.end:b.End], "|") {
+		w.lines = nil // the header is a title, and each row names its columns
+	}
 	apart := large // start a new chunk, because the previous one lacks the header
 	for i, row := range rows {
 		size, again := cost(text[row.start:row.end]), id
