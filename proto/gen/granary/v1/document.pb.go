@@ -227,6 +227,60 @@ func (DocumentAction) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
 }
 
+// The format of a document's extracted text.
+type TextFormat int32
+
+const (
+	// Defaults to PLAIN.
+	TextFormat_TEXT_FORMAT_UNSPECIFIED TextFormat = 0
+	// The text that is indexed, and that byte offsets refer to.
+	TextFormat_TEXT_FORMAT_PLAIN TextFormat = 1
+	// GitHub Flavored Markdown with headings, lists, tables and code blocks. Offsets and sizes still
+	// count bytes of the plain text. A part ends where a chunk ends, and has at least one chunk.
+	TextFormat_TEXT_FORMAT_MARKDOWN TextFormat = 2
+)
+
+// Enum value maps for TextFormat.
+var (
+	TextFormat_name = map[int32]string{
+		0: "TEXT_FORMAT_UNSPECIFIED",
+		1: "TEXT_FORMAT_PLAIN",
+		2: "TEXT_FORMAT_MARKDOWN",
+	}
+	TextFormat_value = map[string]int32{
+		"TEXT_FORMAT_UNSPECIFIED": 0,
+		"TEXT_FORMAT_PLAIN":       1,
+		"TEXT_FORMAT_MARKDOWN":    2,
+	}
+)
+
+func (x TextFormat) Enum() *TextFormat {
+	p := new(TextFormat)
+	*p = x
+	return p
+}
+
+func (x TextFormat) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TextFormat) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_document_proto_enumTypes[3].Descriptor()
+}
+
+func (TextFormat) Type() protoreflect.EnumType {
+	return &file_granary_v1_document_proto_enumTypes[3]
+}
+
+func (x TextFormat) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TextFormat.Descriptor instead.
+func (TextFormat) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
+}
+
 // A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
 // regardless of their UTC offset.
 type MetadataValue struct {
@@ -498,6 +552,10 @@ type Document struct {
 	// The file that the document was created from: files/{id}. Deleting the file deletes the
 	// document.
 	File string `protobuf:"bytes,36,opt,name=file,proto3" json:"file,omitempty"`
+	// The ZIP or tar archive that the document was extracted from:
+	// knowledgeBases/{kb}/documents/{doc}. Deleting the archive deletes the document. To list the
+	// members of an archive, pass the origin_prefix granary-archive://{doc}/ to ListDocuments.
+	Archive string `protobuf:"bytes,160,opt,name=archive,proto3" json:"archive,omitempty"`
 	// The chunking settings requested when the document was added. Unset if it uses those of the
 	// knowledge base.
 	Chunking *ChunkingConfig `protobuf:"bytes,37,opt,name=chunking,proto3" json:"chunking,omitempty"`
@@ -762,6 +820,13 @@ func (x *Document) GetBatch() string {
 func (x *Document) GetFile() string {
 	if x != nil {
 		return x.File
+	}
+	return ""
+}
+
+func (x *Document) GetArchive() string {
+	if x != nil {
+		return x.Archive
 	}
 	return ""
 }
@@ -3139,7 +3204,9 @@ type GetDocumentTextRequest struct {
 	MaxBytes int32 `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// The version to read. Default: the latest. A replaced version stays available for a few minutes;
 	// after that the latest is returned, as the response's version shows.
-	Version       int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	Version int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The format of the text. Default: PLAIN.
+	Format        TextFormat `protobuf:"varint,160,opt,name=format,proto3,enum=granary.v1.TextFormat" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3202,6 +3269,13 @@ func (x *GetDocumentTextRequest) GetVersion() int64 {
 	return 0
 }
 
+func (x *GetDocumentTextRequest) GetFormat() TextFormat {
+	if x != nil {
+		return x.Format
+	}
+	return TextFormat_TEXT_FORMAT_UNSPECIFIED
+}
+
 type GetDocumentTextResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The extracted text. Whitespace between chunks may differ from the original, but offsets are
@@ -3209,8 +3283,12 @@ type GetDocumentTextResponse struct {
 	Text   string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	Offset int64  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Length of the whole text in bytes.
-	TotalBytes    int64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
-	Version       int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	TotalBytes int64 `protobuf:"varint,3,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
+	Version    int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The offset of the next part. 0 if this is the last one. Concatenated parts form the whole text.
+	NextOffset int64 `protobuf:"varint,160,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
+	// MARKDOWN if that was requested, otherwise unset.
+	Format        TextFormat `protobuf:"varint,161,opt,name=format,proto3,enum=granary.v1.TextFormat" json:"format,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3271,6 +3349,20 @@ func (x *GetDocumentTextResponse) GetVersion() int64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *GetDocumentTextResponse) GetNextOffset() int64 {
+	if x != nil {
+		return x.NextOffset
+	}
+	return 0
+}
+
+func (x *GetDocumentTextResponse) GetFormat() TextFormat {
+	if x != nil {
+		return x.Format
+	}
+	return TextFormat_TEXT_FORMAT_UNSPECIFIED
 }
 
 type DownloadDocumentRequest struct {
@@ -3417,7 +3509,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05stage\x18\x03 \x01(\tR\x05stage\x12\x1c\n" +
 	"\tretryable\x18\x04 \x01(\bR\tretryable\x129\n" +
 	"\n" +
-	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\xd5\f\n" +
+	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\xf0\f\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x18\n" +
@@ -3460,7 +3552,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\tunchanged\x18! \x01(\bR\tunchanged\x12\x12\n" +
 	"\x04site\x18\" \x01(\tR\x04site\x12\x14\n" +
 	"\x05batch\x18# \x01(\tR\x05batch\x12\x12\n" +
-	"\x04file\x18$ \x01(\tR\x04file\x126\n" +
+	"\x04file\x18$ \x01(\tR\x04file\x12\x19\n" +
+	"\aarchive\x18\xa0\x01 \x01(\tR\aarchive\x126\n" +
 	"\bchunking\x18% \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12.\n" +
 	"\x06access\x182 \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12?\n" +
 	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
@@ -3677,18 +3770,22 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x03R\aversion\x12\x1d\n" +
 	"\n" +
-	"total_size\x18\x04 \x01(\x05R\ttotalSize\"\x8a\x02\n" +
+	"total_size\x18\x04 \x01(\x05R\ttotalSize\"\xc5\x02\n" +
 	"\x16GetDocumentTextRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12\x1f\n" +
 	"\x06offset\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\x06offset\x12(\n" +
 	"\tmax_bytes\x18\x03 \x01(\x05B\v\xbaH\b\x1a\x06\x18\x80\x80@(\x00R\bmaxBytes\x12!\n" +
-	"\aversion\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\"\x80\x01\n" +
+	"\aversion\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\x129\n" +
+	"\x06format\x18\xa0\x01 \x01(\x0e2\x16.granary.v1.TextFormatB\b\xbaH\x05\x82\x01\x02\x10\x01R\x06format\"\xd3\x01\n" +
 	"\x17GetDocumentTextResponse\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1f\n" +
 	"\vtotal_bytes\x18\x03 \x01(\x03R\n" +
 	"totalBytes\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x03R\aversion\"\xc0\x01\n" +
+	"\aversion\x18\x04 \x01(\x03R\aversion\x12 \n" +
+	"\vnext_offset\x18\xa0\x01 \x01(\x03R\n" +
+	"nextOffset\x12/\n" +
+	"\x06format\x18\xa1\x01 \x01(\x0e2\x16.granary.v1.TextFormatR\x06format\"\xc0\x01\n" +
 	"\x17DownloadDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12!\n" +
 	"\aversion\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\"\x86\x01\n" +
@@ -3724,7 +3821,12 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x19DOCUMENT_ACTION_REPROCESS\x10\x02\x12\x1a\n" +
 	"\x16DOCUMENT_ACTION_CANCEL\x10\x03\x12\x1a\n" +
 	"\x16DOCUMENT_ACTION_DELETE\x10\x04\x12!\n" +
-	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x052\xa7\r\n" +
+	"\x1dDOCUMENT_ACTION_EDIT_METADATA\x10\x05*Z\n" +
+	"\n" +
+	"TextFormat\x12\x1b\n" +
+	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11TEXT_FORMAT_PLAIN\x10\x01\x12\x18\n" +
+	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xa7\r\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
@@ -3757,157 +3859,160 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 	return file_granary_v1_document_proto_rawDescData
 }
 
-var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                   // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
 	(DocumentAction)(0),                  // 2: granary.v1.DocumentAction
-	(*MetadataValue)(nil),                // 3: granary.v1.MetadataValue
-	(*DocumentError)(nil),                // 4: granary.v1.DocumentError
-	(*Document)(nil),                     // 5: granary.v1.Document
-	(*DocumentSpec)(nil),                 // 6: granary.v1.DocumentSpec
-	(*CreateDocumentRequest)(nil),        // 7: granary.v1.CreateDocumentRequest
-	(*CreateDocumentResponse)(nil),       // 8: granary.v1.CreateDocumentResponse
-	(*BatchCreateDocumentsRequest)(nil),  // 9: granary.v1.BatchCreateDocumentsRequest
-	(*FileDocument)(nil),                 // 10: granary.v1.FileDocument
-	(*BatchCreateDocumentsResponse)(nil), // 11: granary.v1.BatchCreateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),  // 12: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil), // 13: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),        // 14: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),       // 15: granary.v1.UploadDocumentResponse
-	(*AppendUploadRequest)(nil),          // 16: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),         // 17: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),           // 18: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),          // 19: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),         // 20: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),        // 21: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),        // 22: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),       // 23: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),        // 24: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),  // 25: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil), // 26: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),               // 27: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),  // 28: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil), // 29: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),        // 30: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),       // 31: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),     // 32: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),    // 33: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                        // 34: granary.v1.Chunk
-	(*ListChunksRequest)(nil),            // 35: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),           // 36: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),       // 37: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),      // 38: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),      // 39: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),     // 40: granary.v1.DownloadDocumentResponse
-	nil,                                  // 41: granary.v1.Document.MetadataEntry
-	nil,                                  // 42: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 43: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 44: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 45: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 46: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 47: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 48: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 49: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                  // 50: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),        // 51: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 52: granary.v1.ChunkingConfig
-	(*AccessRule)(nil),                   // 53: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),          // 54: google.protobuf.Duration
-	(ListOrder)(0),                       // 55: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),        // 56: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                // 57: google.protobuf.Empty
+	(TextFormat)(0),                      // 3: granary.v1.TextFormat
+	(*MetadataValue)(nil),                // 4: granary.v1.MetadataValue
+	(*DocumentError)(nil),                // 5: granary.v1.DocumentError
+	(*Document)(nil),                     // 6: granary.v1.Document
+	(*DocumentSpec)(nil),                 // 7: granary.v1.DocumentSpec
+	(*CreateDocumentRequest)(nil),        // 8: granary.v1.CreateDocumentRequest
+	(*CreateDocumentResponse)(nil),       // 9: granary.v1.CreateDocumentResponse
+	(*BatchCreateDocumentsRequest)(nil),  // 10: granary.v1.BatchCreateDocumentsRequest
+	(*FileDocument)(nil),                 // 11: granary.v1.FileDocument
+	(*BatchCreateDocumentsResponse)(nil), // 12: granary.v1.BatchCreateDocumentsResponse
+	(*BatchCancelDocumentsRequest)(nil),  // 13: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil), // 14: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),        // 15: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),       // 16: granary.v1.UploadDocumentResponse
+	(*AppendUploadRequest)(nil),          // 17: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),         // 18: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),           // 19: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),          // 20: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),         // 21: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),        // 22: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),        // 23: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),       // 24: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),        // 25: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),  // 26: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil), // 27: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),               // 28: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),  // 29: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil), // 30: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),        // 31: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),       // 32: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),     // 33: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),    // 34: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                        // 35: granary.v1.Chunk
+	(*ListChunksRequest)(nil),            // 36: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),           // 37: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),       // 38: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),      // 39: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),      // 40: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),     // 41: granary.v1.DownloadDocumentResponse
+	nil,                                  // 42: granary.v1.Document.MetadataEntry
+	nil,                                  // 43: granary.v1.Document.TypedMetadataEntry
+	nil,                                  // 44: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                  // 45: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                  // 46: granary.v1.FileDocument.MetadataEntry
+	nil,                                  // 47: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                  // 48: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                  // 49: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                  // 50: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                  // 51: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),        // 52: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),               // 53: granary.v1.ChunkingConfig
+	(*AccessRule)(nil),                   // 54: granary.v1.AccessRule
+	(*durationpb.Duration)(nil),          // 55: google.protobuf.Duration
+	(ListOrder)(0),                       // 56: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),        // 57: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                // 58: google.protobuf.Empty
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	51, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	51, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	52, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	52, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: granary.v1.Document.state:type_name -> granary.v1.DocumentState
-	4,  // 3: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	41, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	51, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	51, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	51, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	51, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	42, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	52, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	53, // 11: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	51, // 12: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	43, // 13: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	5,  // 3: granary.v1.Document.error:type_name -> granary.v1.DocumentError
+	42, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	52, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	52, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	52, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	52, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	43, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	53, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	54, // 11: granary.v1.Document.access:type_name -> granary.v1.AccessRule
+	52, // 12: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	44, // 13: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
 	1,  // 14: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	52, // 15: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	51, // 16: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	54, // 17: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	44, // 18: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	53, // 19: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	51, // 20: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	6,  // 21: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	5,  // 22: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	10, // 23: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	45, // 24: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	46, // 25: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	52, // 26: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	47, // 27: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	48, // 28: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	6,  // 29: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	5,  // 30: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	5,  // 31: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	53, // 15: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	52, // 16: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	55, // 17: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	45, // 18: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	54, // 19: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	52, // 20: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	7,  // 21: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	6,  // 22: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	11, // 23: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	46, // 24: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	47, // 25: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	53, // 26: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	48, // 27: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	49, // 28: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	7,  // 29: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	6,  // 30: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	6,  // 31: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
 	0,  // 32: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	55, // 33: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	5,  // 34: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	49, // 35: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	5,  // 36: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	56, // 37: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	5,  // 38: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	56, // 33: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	6,  // 34: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	50, // 35: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	6,  // 36: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	57, // 37: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	6,  // 38: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
 	0,  // 39: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	27, // 40: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	28, // 40: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
 	2,  // 41: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	50, // 42: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	5,  // 43: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	52, // 44: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	5,  // 45: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	34, // 46: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	3,  // 47: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	3,  // 48: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	3,  // 49: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	3,  // 50: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	7,  // 51: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	9,  // 52: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	14, // 53: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	16, // 54: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	18, // 55: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	20, // 56: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	22, // 57: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	24, // 58: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	25, // 59: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	28, // 60: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	30, // 61: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	12, // 62: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	32, // 63: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	35, // 64: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	37, // 65: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	39, // 66: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	8,  // 67: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	11, // 68: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	15, // 69: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	17, // 70: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	19, // 71: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	21, // 72: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	23, // 73: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	57, // 74: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	26, // 75: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	29, // 76: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	31, // 77: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	13, // 78: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	33, // 79: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	36, // 80: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	38, // 81: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	40, // 82: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	67, // [67:83] is the sub-list for method output_type
-	51, // [51:67] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	51, // 42: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	6,  // 43: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	53, // 44: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	6,  // 45: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	35, // 46: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	3,  // 47: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	3,  // 48: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	4,  // 49: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	4,  // 50: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	4,  // 51: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	4,  // 52: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	8,  // 53: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	10, // 54: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	15, // 55: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	17, // 56: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	19, // 57: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	21, // 58: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	23, // 59: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	25, // 60: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	26, // 61: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	29, // 62: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	31, // 63: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	13, // 64: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	33, // 65: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	36, // 66: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	38, // 67: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	40, // 68: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	9,  // 69: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	12, // 70: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	16, // 71: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	18, // 72: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	20, // 73: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	22, // 74: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	24, // 75: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	58, // 76: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	27, // 77: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	30, // 78: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	32, // 79: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	14, // 80: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	34, // 81: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	37, // 82: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	39, // 83: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	41, // 84: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	69, // [69:85] is the sub-list for method output_type
+	53, // [53:69] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -3950,7 +4055,7 @@ func file_granary_v1_document_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -154,6 +154,9 @@ class DocumentService:
         URL is fetched each time it is added; if the page is unchanged, the new version reuses the
         indexed content.
 
+        When a ZIP or tar archive is processed, each file in it becomes a document of its own; see
+        Document.archive. The archive itself ends as READY_EMPTY once they are all queued.
+
         Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
         STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
         URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
@@ -237,8 +240,8 @@ class DocumentService:
         return self._connection.call("granary.v1.DocumentService/ListChunks", request, v1.ListChunksResponse, timeout)
 
     def get_document_text(self, request: v1.GetDocumentTextRequest, *, timeout: float | None = None) -> v1.GetDocumentTextResponse:
-        """Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
-        text.
+        """Returns the extracted text of a document, as plain text or Markdown. The byte offsets of chunks
+        and hits refer to the plain text.
         """
         return self._connection.call("granary.v1.DocumentService/GetDocumentText", request, v1.GetDocumentTextResponse, timeout)
 

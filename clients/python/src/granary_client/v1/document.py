@@ -61,6 +61,18 @@ class DocumentAction(Enum):
     EDIT_METADATA = "DOCUMENT_ACTION_EDIT_METADATA"
 
 
+class TextFormat(Enum):
+    """The format of a document's extracted text."""
+
+    # Defaults to PLAIN.
+    UNSPECIFIED = "TEXT_FORMAT_UNSPECIFIED"
+    # The text that is indexed, and that byte offsets refer to.
+    PLAIN = "TEXT_FORMAT_PLAIN"
+    # GitHub Flavored Markdown with headings, lists, tables and code blocks. Offsets and sizes still
+    # count bytes of the plain text. A part ends where a chunk ends, and has at least one chunk.
+    MARKDOWN = "TEXT_FORMAT_MARKDOWN"
+
+
 class MetadataValue(Message):
     """A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
     regardless of their UTC offset.
@@ -153,6 +165,10 @@ class Document(Identified, Message):
     # The file that the document was created from: files/{id}. Deleting the file deletes the
     # document.
     file: str = ""
+    # The ZIP or tar archive that the document was extracted from:
+    # knowledgeBases/{kb}/documents/{doc}. Deleting the archive deletes the document. To list the
+    # members of an archive, pass the origin_prefix granary-archive://{doc}/ to ListDocuments.
+    archive: str = ""
     # The chunking settings requested when the document was added. Unset if it uses those of the
     # knowledge base.
     chunking: ChunkingConfig | None = None
@@ -563,6 +579,8 @@ class GetDocumentTextRequest(Message):
     # The version to read. Default: the latest. A replaced version stays available for a few minutes;
     # after that the latest is returned, as the response's version shows.
     version: int = 0
+    # The format of the text. Default: PLAIN.
+    format: TextFormat = TextFormat.UNSPECIFIED
 
 
 class GetDocumentTextResponse(Message):
@@ -575,6 +593,10 @@ class GetDocumentTextResponse(Message):
     # Length of the whole text in bytes.
     total_bytes: int = 0
     version: int = 0
+    # The offset of the next part. 0 if this is the last one. Concatenated parts form the whole text.
+    next_offset: int = 0
+    # MARKDOWN if that was requested, otherwise unset.
+    format: TextFormat = TextFormat.UNSPECIFIED
 
 
 class DownloadDocumentRequest(Message):
