@@ -15,3 +15,12 @@ func Integer[T ~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64](n T) *granary
 	// Without a number beside it, an older server rejects the value instead of rounding it.
 	return &granaryv1.MetadataValue{Decimal: fmt.Sprintf("%d", n)}
 }
+
+// List returns a metadata value that is a list of strings, such as tags.
+func List(items ...string) *granaryv1.MetadataValue {
+	list := &granaryv1.MetadataList{}
+	for _, item := range items {
+		list.Values = append(list.Values, &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Text{Text: item}})
+	}
+	return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_List{List: list}}
+}

@@ -23,6 +23,9 @@ const cleanupTime = 5 * time.Second
 
 // CreateDocument implements the service.
 func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentRequest) (*v1.CreateDocumentResponse, error) {
+	if req.GetChunks() != nil {
+		req.Spec.MediaType = chunkListType
+	}
 	add, err := s.newAddition(ctx, "spec.knowledge_base", req.GetSpec())
 	if err != nil {
 		return nil, err
@@ -46,6 +49,10 @@ func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentReq
 		body = strings.NewReader(source.Text)
 	case *v1.CreateDocumentRequest_Data:
 		body = bytes.NewReader(source.Data)
+	case *v1.CreateDocumentRequest_Chunks:
+		if body, err = chunkListSource(source.Chunks); err != nil {
+			return nil, err
+		}
 	case *v1.CreateDocumentRequest_UploadToken:
 		var parts *partsReader
 		if upload, parts, err = s.openUpload(ctx, source.UploadToken); err != nil {
@@ -92,6 +99,9 @@ type addition struct {
 func (s documents) newAddition(ctx context.Context, field string, spec *v1.DocumentSpec) (addition, error) {
 	owner, full, err := parseKnowledgeBase(field, spec.GetKnowledgeBase())
 	if err != nil {
+		return addition{}, err
+	}
+	if err := s.checkChunkListType(spec); err != nil {
 		return addition{}, err
 	}
 	a := addition{owner: owner, spec: spec, key: spec.GetRequestId()}

@@ -72,6 +72,9 @@ func (s documents) BatchCancelDocuments(ctx context.Context, req *v1.BatchCancel
 
 // BatchChangeDocuments implements the service.
 func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChangeDocumentsRequest) (*v1.BatchChangeDocumentsResponse, error) {
+	if err := s.requireUpgradeFor(req.GetFilter().GetExpression()); err != nil {
+		return nil, err
+	}
 	owner, full, err := parseKnowledgeBase("parent", req.GetParent())
 	if err != nil {
 		return nil, err

@@ -31,6 +31,9 @@ func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsReque
 		return nil, err
 	}
 	req.Parent = full
+	if err := s.requireUpgradeFor(req.GetFilter(), req.GetOrderBy()); err != nil {
+		return nil, err
+	}
 	reply, err := s.askKnowledgeBase(ctx, id,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: req}}, "")
 	if err != nil {

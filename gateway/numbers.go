@@ -13,13 +13,13 @@ import (
 	"granary.dev/granary/internal/typedmeta"
 )
 
-// normalizeNumbers checks the metadata numbers of a request and brings them into canonical form.
-// During a rolling upgrade it rejects integers that an older node would round.
+// normalizeNumbers checks the metadata numbers and lists of a request and brings them into canonical form.
+// During a rolling upgrade it rejects values that an older node would lose.
 func (g *Gateway) normalizeNumbers(request proto.Message) error {
-	needsDecimal, err := typedmeta.Normalize(request)
-	if err == nil && needsDecimal && g.cfg.Upgraded != nil && !g.cfg.Upgraded() {
+	needsUpgrade, err := typedmeta.Normalize(request)
+	if err == nil && needsUpgrade && g.cfg.Upgraded != nil && !g.cfg.Upgraded() {
 		e := kb.UpgradeUnfinished()
-		e.Message = "metadata has an integer that the previous release would round; " + e.Message
+		e.Message = "metadata has a list, or an integer that the previous release would round; " + e.Message
 		return e
 	}
 	return err

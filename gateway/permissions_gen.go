@@ -127,8 +127,10 @@ var permissions = map[string]permission{
 	"/granary.v1.QualityService/SuggestTestQuestions":        {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.SearchService/ExplainSearch":                {RoleViewer, scopeKnowledgeBase},
 	"/granary.v1.SearchService/GiveFeedback":                 {RoleViewer, scopeKnowledgeBase},
+	"/granary.v1.SearchService/ListFacets":                   {RoleViewer, scopeKnowledgeBase},
 	"/granary.v1.SearchService/ListFeedback":                 {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.SearchService/Search":                       {RoleViewer, scopeKnowledgeBase},
+	"/granary.v1.SearchService/Suggest":                      {RoleViewer, scopeKnowledgeBase},
 	"/granary.v1.SiteService/CreateSite":                     {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.SiteService/DeleteSite":                     {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.SiteService/GetSite":                        {RoleViewer, scopeKnowledgeBase},
@@ -183,5 +185,7 @@ var openToScopedTokens = map[string]bool{
 	"/granary.v1.DocumentService/GetDocumentText":  true,
 	"/granary.v1.DocumentService/ListChunks":       true,
 	"/granary.v1.SearchService/GiveFeedback":       true,
+	"/granary.v1.SearchService/ListFacets":         true,
 	"/granary.v1.SearchService/Search":             true,
+	"/granary.v1.SearchService/Suggest":            true,
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -109,15 +110,17 @@ func (g *Gateway) prepareAccess(ctx context.Context, msg *nodev1.KnowledgeBaseCa
 }
 
 func asUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
-	if user := msg.GetSearch().GetAsUser(); user != nil {
-		return user
-	}
-	return msg.GetExplainAccess().GetAsUser()
+	return cmp.Or(searchUserOf(msg), msg.GetExplainAccess().GetAsUser())
+}
+
+// searchUserOf returns the user on whose behalf a call reads the index, or nil.
+func searchUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
+	return cmp.Or(msg.GetSearch().GetAsUser(), msg.GetSuggest().GetAsUser(), msg.GetListFacets().GetRequest().GetAsUser())
 }
 
 // noteBypass records for the audit log that a call used the permission to see all documents.
 func (c *call) noteBypass(msg *nodev1.KnowledgeBaseCall, reply *nodev1.KnowledgeBaseReply) {
-	switch user := msg.GetSearch().GetAsUser(); {
+	switch user := searchUserOf(msg); {
 	case user != nil:
 		c.bypass = strings.TrimSpace(auditAsUser + " " + user.GetUser())
 	case reply.GetUsedAllDocuments():

@@ -97,7 +97,7 @@ func confine(c *call, info *connect.CallInfo) error {
 	}
 	if !openToScopedTokens[info.Spec.Procedure] {
 		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission,
-			"A scoped token can only search, ask, give feedback and open the documents that it finds. Use an API key for this request.")
+			"A scoped token can only search, get suggestions and facets, ask, give feedback and open the documents that it finds. Use an API key for this request.")
 	}
 	return nil
 }

@@ -49,6 +49,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"BatchCreateDocuments": `{"parent":"handbook","documents":[{"file":"files/f1"}]}`, "BatchCancelDocuments": `{"parent":"handbook","batch":"b1"}`,
 		"CreateFile": `{"spec":{"displayName":"a.txt"},"data":"eA=="}`, "GetFile": `{"name":"files/f1"}`, "ListFiles": `{}`, "DeleteFile": `{"name":"files/f1"}`,
 		"Search": `{"knowledgeBase":"handbook","query":"q"}`, "ExplainSearch": `{"knowledgeBase":"handbook","query":"q"}`,
+		"Suggest": `{"knowledgeBase":"handbook","query":"q"}`, "ListFacets": `{"knowledgeBase":"handbook"}`,
 		"ListFeedback": `{"knowledgeBase":"handbook"}`,
 		"GiveFeedback": `{"knowledgeBase":"handbook","feedback":{"rating":5,"query":"q"}}`,
 

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -111,13 +112,17 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	if err != nil {
 		return decision{}, err
 	}
+	filter, err := retrieval.ParseDocumentFilter(r.GetFilter().GetExpression(), m.GetHeader())
+	if err != nil {
+		return decision{}, err
+	}
 	edit := kb.MetadataEdit{Remove: r.GetRemoveMetadata()}
 	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
 	selected, out := g.batchFilter(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
 	var bytes int
 	for d := range visit {
-		if !selected(d) {
+		if !selected(d) || !matchesFilter(filter, d) {
 			continue
 		}
 		if out.GetChangedCount() == maxChangedDocuments || bytes > maxChangedBytes {

@@ -10,32 +10,67 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// listDocuments returns a page of documents, oldest or newest first.
+// listDocuments returns a page of documents, in order of creation or sorted by a field.
 func (g *kbGrain) listDocuments(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	r := m.GetListDocuments()
-	visit, err := listIterator(g.kb, r)
+	filter, err := retrieval.ParseDocumentFilter(r.GetFilter(), m.GetHeader())
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
-	out := g.listPage(r, visit)
+	matches := g.listFilter(r)
+	listed := func(d *kb.Document) bool { return matches(d) && matchesFilter(filter, d) }
+	out, err := g.requestedPage(r, listed)
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
 	switch {
-	case r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != ""):
-		out.StateCounts = g.listPage(r, g.kb.All).GetStateCounts() // includes earlier pages
+	case r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != "" || r.GetOrderBy() != ""):
+		out.StateCounts = g.listPage(r, g.kb.All, listed).GetStateCounts() // includes earlier pages
 	case !r.GetCount() && r.GetBatch() != "":
 		out.StateCounts = batchCounts(g.kb, r.GetBatch())
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
 }
 
+func (g *kbGrain) requestedPage(r *granaryv1.ListDocumentsRequest, listed func(*kb.Document) bool) (*granaryv1.ListDocumentsResponse, error) {
+	if r.GetOrderBy() == "" {
+		visit, err := listIterator(g.kb, r)
+		if err != nil {
+			return nil, err
+		}
+		return g.listPage(r, visit, listed), nil
+	}
+	inState := g.stateFilter(r.GetStates())
+	page, token, err := sortedPage(g.kb, r, func(d *kb.Document) bool { return inState(d) && listed(d) })
+	out := &granaryv1.ListDocumentsResponse{Revision: g.Head(), NextPageToken: token}
+	for _, d := range page {
+		out.Documents = append(out.Documents, g.documentProto(d))
+	}
+	return out, err
+}
+
+// matchesFilter evaluates a filter on the newest version of a document, which is what a list shows.
+func matchesFilter(f *search.Filter, d *kb.Document) bool {
+	if f == nil {
+		return true
+	}
+	content := d.Content
+	content.MediaType = cmp.Or(content.MediaType, d.MediaType)
+	return f.MatchesDocument(storeio.SegmentDoc(d, d.Version, "", content, nil, nil))
+}
+
 // listPage fills a page and counts by state in a single pass. With many documents, memory access dominates the time.
-func (g *kbGrain) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document]) *granaryv1.ListDocumentsResponse {
-	listed, inState := g.listFilter(r), g.stateFilter(r.GetStates())
+func (g *kbGrain) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document], listed func(*kb.Document) bool) *granaryv1.ListDocumentsResponse {
+	inState := g.stateFilter(r.GetStates())
 	size, skip := wire.PageSize(r.GetPageSize(), 1000), r.GetSkip()
 	out := &granaryv1.ListDocumentsResponse{Revision: g.Head()}
 	var counts [kb.StateDeleting + 1]int64
@@ -68,7 +103,7 @@ func (g *kbGrain) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb
 	return out
 }
 
-// listFilter returns a predicate for all filters of a request except the states.
+// listFilter returns a predicate for all filters of a request except the states and the filter expression.
 func (g *kbGrain) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
 	hashes, hasPart, now := setOf(r.GetSha256()), substringMatcher(r.GetNameContains()), g.cfg.Now()
 	return func(d *kb.Document) bool {

@@ -51,7 +51,9 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_Erased](): {kindRead, noUse, fromState((*kbGrain).checkErased)},
 
 	// Search
-	key[nodev1.KnowledgeBaseCall_Search](): {kindSearch, countsAsUse, (*kbGrain).search},
+	key[nodev1.KnowledgeBaseCall_Search]():     {kindSearch, countsAsUse, (*kbGrain).search},
+	key[nodev1.KnowledgeBaseCall_Suggest]():    {kindRead, countsAsUse, onceCreated(suggest)},
+	key[nodev1.KnowledgeBaseCall_ListFacets](): {kindRead, countsAsUse, onceCreated(listFacets)},
 
 	// Documents
 	key[nodev1.KnowledgeBaseCall_GetDocument]():       {kindRead, noUse, fromState((*kbGrain).getDocument)},

@@ -45,6 +45,8 @@ var forRestricted = map[reflect.Type]restriction{
 
 	// These take the caller's reader along off the mailbox.
 	key[nodev1.KnowledgeBaseCall_Search]():       filtersItself,
+	key[nodev1.KnowledgeBaseCall_Suggest]():      filtersItself,
+	key[nodev1.KnowledgeBaseCall_ListFacets]():   filtersItself,
 	key[nodev1.KnowledgeBaseCall_ReadEvents]():   filtersItself,
 	key[nodev1.KnowledgeBaseCall_GetAnalytics](): filtersItself,
 

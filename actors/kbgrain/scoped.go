@@ -19,6 +19,8 @@ func (g *kbGrain) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 	switch op := m.GetOperation().(type) {
 	case *nodev1.KnowledgeBaseCall_Search:
 		return checkScopedSearch(op) // see [retrieval.Request.Restrict] for the filter
+	case *nodev1.KnowledgeBaseCall_Suggest, *nodev1.KnowledgeBaseCall_ListFacets:
+		return nil // see [retrieval.ParseDocumentFilter]
 	case *nodev1.KnowledgeBaseCall_Get:
 		return nil // the gateway only checks that the knowledge base exists
 	case *nodev1.KnowledgeBaseCall_GiveFeedback:

@@ -97,6 +97,9 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 				continue
 			}
 			changed[id] = e.After
+			if retrieval.IsSearchable(e.Before) && e.After != nil && e.Before.Rule != e.After.Rule {
+				ix.RuleChanges.Add(1)
+			}
 			if !retrieval.IsSearchable(e.After) {
 				ix.Docs.Delete(id)
 			}

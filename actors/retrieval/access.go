@@ -64,8 +64,21 @@ func (q *Query) restrict(v *search.View, masks *search.AccessCache) *search.View
 	if !q.access.Restricted {
 		return v
 	}
-	return v.Restrict(masks, search.Reader{Key: q.access.cacheKey(), RuleOf: q.ruleOf,
-		Allows: func(rule *kb.AccessRule) bool { return q.access.Policy.Allows(q.access.Reader, rule) }})
+	return v.Restrict(masks, q.access.indexReader(q.ruleOf))
+}
+
+// indexReader describes the caller to the index.
+func (a *Access) indexReader(ruleOf func(id string) (*kb.AccessRule, bool)) search.Reader {
+	return search.Reader{Key: a.cacheKey(), RuleOf: ruleOf, Allows: func(rule *kb.AccessRule) bool { return a.Policy.Allows(a.Reader, rule) }}
+}
+
+// ruleOf returns the current rule of a searchable document.
+func (ix *Index) ruleOf(id string) (rule *kb.AccessRule, known bool) {
+	d, ok := ix.Docs.Load(id)
+	if !ok {
+		return nil, false
+	}
+	return d.(*kb.Document).Access(), true
 }
 
 // ruleOf returns the current rule of a document, which also guards its previous versions.
@@ -74,8 +87,8 @@ func (q *Query) ruleOf(id string) (rule *kb.AccessRule, known bool) {
 	if q.overlay != nil {
 		serving = q.overlay.Serving
 	}
-	if d, ok := serving.Docs.Load(id); ok {
-		return d.(*kb.Document).Access(), true
+	if rule, known = serving.ruleOf(id); known {
+		return rule, true
 	}
 	if q.overlay != nil && q.overlay.Docs[id] != nil { // its newest version has no text
 		return q.overlay.Docs[id].Access(), true

@@ -23,6 +23,8 @@ type Index struct {
 	Vectors string      // external vector store; empty: the vectors are in the index
 	Docs    *sync.Map   // id → *kb.Document: the committed documents that searches may return
 	Dropped atomic.Bool // the index was dropped, so its hits may be deleted by now
+	// RuleChanges counts the documents that got another access rule. It rises before the index changes.
+	RuleChanges atomic.Int64
 
 	successor atomic.Pointer[successor]
 	masks     atomic.Pointer[accessMasks]

@@ -87,7 +87,7 @@ func newPayload(tenant, id, uid string, e *granaryv1.Event, d *granaryv1.Documen
 		p.subject = e.GetDocument()
 	}
 	if d != nil {
-		p.Data.DisplayName, p.Data.Origin, p.Data.Metadata = d.GetDisplayName(), d.GetOrigin(), metadataJSON(d)
+		p.Data.DisplayName, p.Data.Origin, p.Data.Metadata = d.GetDisplayName(), d.GetOrigin(), typedmeta.MapToJSON(d.GetMetadata(), d.GetTypedMetadata())
 		if p.Data.Version == 0 {
 			p.Data.Version = d.GetVersion()
 		}
@@ -136,23 +136,6 @@ func samplePayload(tenant, typ, id string, now time.Time) *payload {
 		data.Revision = 0
 	}
 	return &payload{id: "msg_test_" + id, subject: subject, payloadBody: payloadBody{Type: typ, Timestamp: now, Data: data}}
-}
-
-// metadataJSON returns a document's metadata as JSON values.
-func metadataJSON(d *granaryv1.Document) map[string]any {
-	out := make(map[string]any, len(d.GetMetadata()))
-	for key, text := range d.GetMetadata() {
-		out[key] = text
-	}
-	for key, value := range d.GetTypedMetadata() {
-		switch v := value.GetValue().(type) {
-		case *granaryv1.MetadataValue_Number:
-			out[key] = typedmeta.JSONNumber(value)
-		case *granaryv1.MetadataValue_Boolean:
-			out[key] = v.Boolean
-		}
-	}
-	return out
 }
 
 // distinguish makes the id of an event from after diverged unique. A database that went back in time

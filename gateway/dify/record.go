@@ -3,7 +3,6 @@ package dify
 import (
 	"maps"
 	"path"
-	"time"
 
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -52,27 +51,7 @@ func metadataOf(hit *v1.Hit) map[string]any {
 	if len(hit.GetHeadings()) > 0 {
 		out["headings"] = hit.GetHeadings()
 	}
-	for key, text := range hit.GetMetadata() {
-		out[key] = text
-	}
-	maps.Copy(out, typed(hit.GetTypedMetadata()))
+	maps.Copy(out, typedmeta.MapToJSON(hit.GetMetadata(), hit.GetTypedMetadata()))
 	out["document_id"] = path.Base(hit.GetDocument())
-	return out
-}
-
-func typed(values map[string]*v1.MetadataValue) map[string]any {
-	out := make(map[string]any, len(values))
-	for key, value := range values {
-		switch v := value.GetValue().(type) {
-		case *v1.MetadataValue_Text:
-			out[key] = v.Text
-		case *v1.MetadataValue_Number:
-			out[key] = typedmeta.JSONNumber(value)
-		case *v1.MetadataValue_Boolean:
-			out[key] = v.Boolean
-		case *v1.MetadataValue_Time:
-			out[key] = v.Time.AsTime().Format(time.RFC3339Nano)
-		}
-	}
 	return out
 }

@@ -157,7 +157,7 @@ type lastError struct {
 func storeFileOf(d *v1.Document) *storeFile {
 	base, id := splitDocument(d.GetName())
 	f := &storeFile{ID: id, Object: "vector_store.file", CreatedAt: d.GetCreateTime().GetSeconds(), UsageBytes: d.GetSizeBytes(),
-		VectorStoreID: storePrefix + base, Status: statusOf(d.GetState()), Attributes: attributesOf(d.GetMetadata(), d.GetTypedMetadata()),
+		VectorStoreID: storePrefix + base, Status: statusOf(d.GetState()), Attributes: typedmeta.MapToJSON(d.GetMetadata(), d.GetTypedMetadata()),
 		Chunking: strategyOf(d.GetChunking())}
 	if e := d.GetError(); e != nil && f.Status == failed {
 		f.LastError = &lastError{Code: errorCode(e.GetReason()), Message: e.GetReason() + ": " + e.GetMessage()}
@@ -174,23 +174,6 @@ func errorCode(reason string) string {
 		return "invalid_file"
 	}
 	return "server_error"
-}
-
-// attributesOf are the metadata of a document as what they are; times are texts.
-func attributesOf(texts map[string]string, typed map[string]*v1.MetadataValue) map[string]any {
-	out := make(map[string]any, max(len(texts), len(typed)))
-	for key, text := range texts {
-		out[key] = text
-	}
-	for key, value := range typed {
-		switch v := value.GetValue().(type) {
-		case *v1.MetadataValue_Number:
-			out[key] = typedmeta.JSONNumber(value)
-		case *v1.MetadataValue_Boolean:
-			out[key] = v.Boolean
-		}
-	}
-	return out
 }
 
 // list is a page.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/openai/wire"
+	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -127,7 +128,7 @@ type citation struct {
 
 func hitOf(h *v1.Hit, revision int64) hit {
 	_, id := splitDocument(h.GetDocument())
-	return hit{FileID: id, Filename: h.GetDisplayName(), Score: min(max(h.GetScore(), 0), 1), Attributes: attributesOf(h.GetMetadata(), h.GetTypedMetadata()),
+	return hit{FileID: id, Filename: h.GetDisplayName(), Score: min(max(h.GetScore(), 0), 1), Attributes: typedmeta.MapToJSON(h.GetMetadata(), h.GetTypedMetadata()),
 		Content: []textContent{{Type: "text", Text: h.GetText()}},
 		Granary: citation{Document: h.GetDocument(), Version: h.GetVersion(), Page: h.GetPage(), Headings: h.GetHeadings(),
 			Start: h.GetStart(), End: h.GetEnd(), Revision: revision}}

@@ -28,20 +28,11 @@ func (a *attributes) UnmarshalJSON(data []byte) error {
 func typedOf(at string, attributes map[string]any) (map[string]*v1.MetadataValue, error) {
 	out := make(map[string]*v1.MetadataValue, len(attributes))
 	for key, value := range attributes {
-		switch v := value.(type) {
-		case string:
-			out[key] = &v1.MetadataValue{Value: &v1.MetadataValue_Text{Text: v}}
-		case json.Number:
-			number, err := typedmeta.ParseNumber(v.String())
-			if err != nil {
-				return nil, wire.Invalid(at, fmt.Sprintf("Invalid value for '%.64s': %v.", key, err))
-			}
-			out[key] = number
-		case bool:
-			out[key] = &v1.MetadataValue{Value: &v1.MetadataValue_Boolean{Boolean: v}}
-		default:
-			return nil, wire.Invalid(at, fmt.Sprintf("The value of '%.64s' must be a string, number or boolean.", key))
+		v, err := typedmeta.FromJSON(value)
+		if err != nil {
+			return nil, wire.Invalid(at, fmt.Sprintf("Invalid value for '%.64s': %v.", key, err))
 		}
+		out[key] = v
 	}
 	return out, nil
 }

@@ -47,6 +47,10 @@ type Parsed struct {
 	Pages     int               // number of pages, slides or sheets; 0 when the format has none
 	Metadata  map[string]string // the file's own metadata (author, created …)
 	Warnings  []string          // what was skipped and why
+
+	// ChunkHeadings is nil unless the caller has supplied the chunks. Each block is then one chunk,
+	// and has its heading path here.
+	ChunkHeadings [][]string `json:"-"`
 }
 
 // Chunk is one piece of a parsed document, ready to be embedded and indexed. Text ends with

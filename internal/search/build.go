@@ -106,7 +106,7 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
 	}
 	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
-		language: d.Language, created: nanos(d.Created)})
+		language: d.Language, created: nanos(d.Created), outline: outlineOf(d.Title, d.Chunks)})
 	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
 	for i := range d.Chunks {
 		c := &d.Chunks[i]
@@ -295,7 +295,7 @@ func (b *builder) finish() *Segment {
 	}
 	d.blob, d.postings = shrinkToFit(d.blob), shrinkToFit(d.postings)
 	d.buildSparseIndex()
-	s.terms, s.descs = d, newDescriptions(b.descs)
+	s.terms, s.descs, s.browse = d, newDescriptions(b.descs), new(browseIndex)
 	s.lengths, s.pages = shrinkToFit(s.lengths), shrinkToFit(s.pages)
 	s.names = newNameIndex(s.nameKeys())
 	s.vectors = b.vectors.finish(neverStop)

@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -32,6 +33,9 @@ import (
 // time with a time or a date, whatever its offset, a boolean with true or false; with
 // anything else it is neither equal nor in any order. A date is a whole day in UTC.
 //
+// A list matches if any of its items does, so = tests whether it contains a value. ANY is another
+// name for IN, and ALL ["a", "b"] requires each value. On a list, : without * matches whole items.
+//
 // The value of : may have * at either end and ignores case: "foo*" begins with,
 // "*foo" ends with, "foo" and "*foo*" contain, "*" is present and not empty.
 // metadata : "key" asks whether the key is there. != is the opposite of =, so it
@@ -40,6 +44,7 @@ type Filter struct {
 	root   node
 	paged  bool // refers to pages, so it is evaluated per chunk
 	source string
+	keys   []string // the metadata keys that it reads, sorted
 }
 
 // String returns the text the filter was parsed from.
@@ -51,7 +56,13 @@ func (f *Filter) And(other *Filter) *Filter {
 	if f == nil || other == nil {
 		return cmp.Or(f, other)
 	}
-	return &Filter{root: allOf{f.root, other.root}, paged: f.paged || other.paged, source: "(" + f.source + ") AND (" + other.source + ")"}
+	return &Filter{root: allOf{f.root, other.root}, paged: f.paged || other.paged, source: "(" + f.source + ") AND (" + other.source + ")",
+		keys: sortedSet(slices.Concat(f.keys, other.keys))}
+}
+
+func sortedSet(keys []string) []string {
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // RefersToPages reports whether the filter can match only some chunks of a document.
@@ -63,7 +74,13 @@ func (f *Filter) MatchesDocument(d SegmentDoc) bool {
 		return true
 	}
 	meta := docMeta{id: d.ID, title: d.Title, mediaType: d.MediaType, language: d.Language, created: nanos(d.Created)}
-	return f.root.match(&filterInput{&meta, newDescription(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types})}, 0)
+	desc := storedDescription{version: d.Version, name: d.Name}
+	for _, key := range f.keys {
+		if value, ok := d.Metadata[key]; ok {
+			desc.metadata = append(desc.metadata, metadataEntry{key, value, d.Types[key]})
+		}
+	}
+	return f.root.match(&filterInput{&meta, &desc}, 0)
 }
 
 // node is a condition on one chunk of a document.
@@ -169,11 +186,13 @@ func (t *textComparison) get(d *filterInput) string {
 	return d.id
 }
 
-func (t *textComparison) match(d *filterInput, _ uint32) bool {
+func (t *textComparison) match(d *filterInput, _ uint32) bool { return t.matchText(t.get(d)) }
+
+func (t *textComparison) matchText(text string) bool {
 	if t.op == opHas {
-		return t.like.match(t.get(d))
+		return t.like.match(text)
 	}
-	return t.op.holds(strings.Compare(t.get(d), t.value))
+	return t.op.holds(strings.Compare(text, t.value))
 }
 
 // hasKey tests whether a metadata key is present.
@@ -214,6 +233,7 @@ func (n *numberComparison) match(d *filterInput, page uint32) bool {
 type pattern struct {
 	text        string
 	front, back bool // wildcard at the start, at the end
+	literal     bool // written without wildcards
 }
 
 func newPattern(s string) pattern {
@@ -221,7 +241,7 @@ func newPattern(s string) pattern {
 	p.text, p.front = strings.CutPrefix(p.text, "*")
 	p.text, p.back = strings.CutSuffix(p.text, "*")
 	if !p.front && !p.back {
-		p.front, p.back = true, true
+		p.front, p.back, p.literal = true, true, true
 	}
 	return p
 }

@@ -33,19 +33,35 @@ func (m *metadataComparison) match(d *filterInput, _ uint32) bool {
 	switch {
 	case v == nil:
 		return false
-	case m.op == opHas:
-		return m.like.match(v.value)
+	case v.typ != kb.ValueList:
+		return m.matchValue(v.value, v.typ, false)
 	}
-	switch v.typ {
+	for item, typ := range kb.ListItems(v.value) {
+		if m.matchValue(item, typ, true) {
+			return true
+		}
+	}
+	return false
+}
+
+// matchValue compares a value that is not a list, or one item of a list.
+func (m *metadataComparison) matchValue(value string, typ kb.ValueType, inList bool) bool {
+	switch {
+	case m.op == opHas && inList && m.like.literal:
+		return strings.EqualFold(value, m.value)
+	case m.op == opHas:
+		return m.like.match(value)
+	}
+	switch typ {
 	case kb.ValueNumber:
-		x, ok := kb.NumberOf(v.value)
+		x, ok := kb.NumberOf(value)
 		return ok && m.isNumber && m.op.holds(x.Compare(m.number))
 	case kb.ValueTime:
-		return m.from != "" && m.matchTime(sortableTime(v.value))
+		return m.from != "" && m.matchTime(sortableTime(value))
 	case kb.ValueBoolean:
-		return (m.value == "true" || m.value == "false") && m.op.holds(strings.Compare(v.value, m.value))
+		return (m.value == "true" || m.value == "false") && m.op.holds(strings.Compare(value, m.value))
 	}
-	return m.matchText(v.value)
+	return m.matchText(value)
 }
 
 // matchText compares a text value. Ordering operators compare numerically if both sides are numbers.

@@ -56,7 +56,7 @@ func ParseFilter(text string) (*Filter, error) {
 	if p.tok.kind != tokEnd {
 		return nil, p.fail(FilterSyntax, "expected AND, OR or the end of the filter")
 	}
-	return &Filter{root: root, paged: p.paged, source: text}, nil
+	return &Filter{root: root, paged: p.paged, source: text, keys: sortedSet(p.keys)}, nil
 }
 
 type parser struct {
@@ -65,6 +65,7 @@ type parser struct {
 	depth int
 	terms int
 	paged bool
+	keys  []string
 }
 
 func (p *parser) fail(reason, message string) *FilterError {
@@ -139,7 +140,7 @@ func (p *parser) term() (node, error) {
 	return n, p.advance()
 }
 
-// comparison = field operator value | field "IN" "[" value {"," value} "]"
+// comparison = field operator value | field ("IN" | "ANY" | "ALL") "[" value {"," value} "]"
 func (p *parser) comparison() (node, error) {
 	name := p.tok
 	if name.kind != tokWord || isReserved(name.text) {
@@ -160,13 +161,14 @@ func (p *parser) comparison() (node, error) {
 		return nil, err
 	}
 	op := p.tok
-	if op.kind != tokOperator && (op.kind != tokWord || op.text != "IN") {
+	takesList := op.kind == tokWord && (op.text == "IN" || op.text == "ANY" || op.text == "ALL")
+	if op.kind != tokOperator && !takesList {
 		return nil, p.fail(FilterSyntax, "expected an operator")
 	}
 	if err := p.advance(); err != nil {
 		return nil, err
 	}
-	if op.text == "IN" {
+	if takesList {
 		return p.list(f, key, op)
 	}
 	return p.value(f, key, op)
@@ -196,6 +198,7 @@ func (p *parser) value(f field, key string, op lexeme) (node, error) {
 }
 
 func (p *parser) list(f field, key string, op lexeme) (node, error) {
+	all := op.text == "ALL"
 	op.text = "="
 	if p.tok.kind != tokOpenList {
 		return nil, p.fail(FilterSyntax, `expected "["`)
@@ -213,6 +216,9 @@ func (p *parser) list(f field, key string, op lexeme) (node, error) {
 		switch p.tok.kind {
 		case tokComma:
 		case tokCloseList:
+			if all {
+				return allOf(nodes), p.advance()
+			}
 			return nodes, p.advance()
 		default:
 			return nil, p.fail(FilterSyntax, `expected "," or "]"`)
@@ -227,13 +233,14 @@ func (p *parser) compare(f field, key string, op lexeme) (node, error) {
 		if op.text != ":" {
 			return nil, &FilterError{FilterBadOperator, op.at, `metadata supports only ":"; use metadata.KEY`}
 		}
+		p.keys = append(p.keys, value)
 		return hasKey(value), nil
 	}
 	o, negated := operatorOf(op.text)
 	var n node
 	switch {
 	case f == fieldMetadata:
-		n = newMetadataComparison(key, o, value)
+		n, p.keys = newMetadataComparison(key, o, value), append(p.keys, key)
 	case f < fieldVersion:
 		n = &textComparison{field: f, op: o, value: value, like: newPattern(value)}
 	case o == opHas:

@@ -226,7 +226,7 @@ func (d *decoder) segment() segView {
 			v.deadDocs.set(uint32(i))
 		}
 	}
-	s.docs, s.descs = shrinkToFit(s.docs), newDescriptions(desc)
+	s.docs, s.descs, s.browse = shrinkToFit(s.docs), newDescriptions(desc), new(browseIndex)
 	s.docStart = d.u32s(docs, 0)
 	if d.err == nil && (!validOffsets(s.docStart, chunks) || !s.orderByID()) {
 		d.fail("the documents of a segment do not fit together")
@@ -297,6 +297,10 @@ func (d *decoder) doc() (docMeta, *storedDescription) {
 	m.title, m.mediaType, m.language, m.created = d.text(), d.text(), d.text(), int64(d.u64())
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
 		p := metadataEntry{key: d.text(), value: d.text()}
+		if p.key == outlineKey {
+			m.outline = p.value
+			continue
+		}
 		if n := len(desc.metadata); n > 0 && desc.metadata[n-1].key >= p.key {
 			d.fail("metadata out of order")
 		}

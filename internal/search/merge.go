@@ -14,7 +14,7 @@ func mergeSegments(segs []segView, reserved *reservation, stop func() bool) (out
 	if len(m.out.docs) == 0 {
 		return nil, m.moved
 	}
-	m.out.descs = newDescriptions(m.descs)
+	m.out.descs, m.out.browse = newDescriptions(m.descs), new(browseIndex)
 	m.out.orderByID()
 	m.out.countLanguages()
 	m.mergeNames()

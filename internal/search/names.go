@@ -87,11 +87,18 @@ func (n *nameIndex) all() []uint64 {
 
 // setDescription replaces the description of a document. Callers must be serialised.
 func (s *Segment) setDescription(doc uint32, d *storedDescription) {
-	if was := s.descs[doc].Load().name; was != d.name {
+	was := s.descs[doc].Load()
+	if was.name != d.name {
 		// Update the name index first, so that a merge that sees the new name also has its words.
-		s.names.rename(doc, was, d.name, s.docs[doc].language)
+		s.names.rename(doc, was.name, d.name, s.docs[doc].language)
 	}
 	s.descs[doc].Store(d)
+	if was.name != d.name {
+		s.browse.dictionaries[SuggestName].invalidate()
+	}
+	if !slices.Equal(was.metadata, d.metadata) {
+		s.browse.columns.invalidate()
+	}
 }
 
 // nameKeys makes the keys of all documents.

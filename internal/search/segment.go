@@ -51,7 +51,8 @@ type docMeta struct {
 	title     string
 	mediaType string
 	language  string
-	created   int64 // Unix nanoseconds, 0 when unknown
+	outline   string // see [outlineOf]
+	created   int64  // Unix nanoseconds, 0 when unknown
 }
 
 // Segment is a part of an index: some documents, their postings and their vectors. It is
@@ -67,6 +68,7 @@ type Segment struct {
 	total          uint64       // sum of lengths
 	terms          termDict
 	names          *nameIndex
+	browse         *browseIndex
 	vectors        []vectorSet    // ordered by space and dims, one each
 	languages      []string       // of the chunks, sorted, "" included
 	languageChunks map[string]int // chunk count by document language
@@ -154,7 +156,7 @@ func (d *termDict) list(i int) []byte { return d.postings[d.starts[i]:d.starts[i
 
 // bytes returns the approximate memory that the segment holds.
 func (s *Segment) bytes() int64 {
-	n := s.fixedBytes
+	n := s.fixedBytes + s.browse.bytes()
 	for i := range s.vectors {
 		n += int64(len(s.vectors[i].high.resident()) + len(s.vectors[i].low.resident()))
 	}
@@ -174,7 +176,7 @@ func (s *Segment) measure() {
 	for i := range s.docs {
 		d := &s.docs[i]
 		desc := s.descs[i].Load()
-		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(desc.name)+len(d.title)+len(d.mediaType)+len(d.language))
+		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(desc.name)+len(d.title)+len(d.mediaType)+len(d.language)+len(d.outline))
 		for _, p := range desc.metadata {
 			n += metadataOverhead + int64(len(p.key)+len(p.value))
 		}
@@ -184,7 +186,7 @@ func (s *Segment) measure() {
 
 // Sizes of the fixed parts on a 64-bit machine.
 const (
-	docOverhead      = 152
+	docOverhead      = 168
 	metadataOverhead = 40
-	segmentOverhead  = 320
+	segmentOverhead  = 512
 )

@@ -219,7 +219,13 @@ func (e *encoder) doc(d *docMeta, desc *storedDescription) {
 	e.text(d.mediaType)
 	e.text(d.language)
 	e.u64(uint64(d.created))
-	e.u32(uint32(len(desc.metadata)))
+	if d.outline == "" || e.legacy {
+		e.u32(uint32(len(desc.metadata)))
+	} else {
+		e.u32(uint32(len(desc.metadata)) + 1)
+		e.text(outlineKey)
+		e.text(d.outline)
+	}
 	for _, p := range desc.metadata {
 		e.text(p.key)
 		e.text(p.value)

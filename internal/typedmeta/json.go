@@ -20,20 +20,21 @@ func Unmarshal(data []byte, m proto.Message) error {
 	if err := protojson.Unmarshal(data, m); err != nil {
 		return err
 	}
-	if !hasNumbers(m) || !mayRound(data) {
+	if !needsDigits(m) || !mayRound(data) {
 		return nil
 	}
 	return visit(m.ProtoReflect(), "", data, restoreDigits)
 }
 
-// hasNumbers reports whether any metadata value in m is a number.
-func hasNumbers(m proto.Message) (found bool) {
-	_ = visit(m.ProtoReflect(), "", nil, func(_ string, v *v1.MetadataValue, _ json.RawMessage) error {
+// needsDigits reports whether any metadata value in m is a number. It is false for a message with
+// an invalid list, which [Normalize] rejects with a clearer error.
+func needsDigits(m proto.Message) (found bool) {
+	err := visit(m.ProtoReflect(), "", nil, func(_ string, v *v1.MetadataValue, _ json.RawMessage) error {
 		_, isNumber := v.GetValue().(*v1.MetadataValue_Number)
 		found = found || isNumber
 		return nil
 	})
-	return found
+	return found && err == nil
 }
 
 // mayRound reports whether JSON may have a number of more than 15 digits, or one that underflows.

@@ -1,4 +1,4 @@
-// Package typedmeta keeps the digits of numbers in typed metadata.
+// Package typedmeta converts typed metadata. It keeps the digits of numbers, and checks lists.
 //
 // A granary.v1.MetadataValue holds a number as a double, which cannot identify integers beyond
 // 2^53. In the canonical form, such an integer also has its digits in the field decimal, and no
@@ -45,13 +45,15 @@ func NumberText(v *v1.MetadataValue) string {
 	return kb.NumberText(v.GetNumber())
 }
 
-// JSONNumber returns a number value in a form that encoding/json writes with all its digits.
-func JSONNumber(v *v1.MetadataValue) json.Number { return json.Number(NumberText(v)) }
-
-// Normalize brings all metadata values in a request into the canonical form. It reports whether
-// any has digits that its double alone would lose. The error is a *[kb.Error] that names the field.
-func Normalize(request proto.Message) (needsDecimal bool, err error) {
+// Normalize brings all metadata values in a request into the canonical form, and checks the limits
+// of lists. It reports whether any value is one that the previous release would lose: a list, or a
+// number with more digits than its double has. The error is a *[kb.Error] that names the field.
+func Normalize(request proto.Message) (needsUpgrade bool, err error) {
 	err = visit(request.ProtoReflect(), "", nil, func(path string, v *v1.MetadataValue, _ json.RawMessage) error {
+		if v.GetDecimal() == "" && v.GetList() != nil {
+			needsUpgrade = true
+			return invalidValueError(path, checkListText(v))
+		}
 		if v.GetDecimal() == "" {
 			return nil
 		}
@@ -60,13 +62,21 @@ func Normalize(request proto.Message) (needsDecimal bool, err error) {
 			err = errConflict
 		}
 		if err != nil {
-			e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %v.", path, err)
-			e.Fields = []kb.FieldViolation{{Field: path, Description: err.Error()}}
-			return e
+			return invalidValueError(path, err)
 		}
 		v.Value, v.Decimal = exact.GetValue(), exact.GetDecimal()
-		needsDecimal = needsDecimal || NumberText(v) != kb.NumberText(v.GetNumber())
+		needsUpgrade = needsUpgrade || NumberText(v) != kb.NumberText(v.GetNumber())
 		return nil
 	})
-	return needsDecimal, err
+	return needsUpgrade, err
+}
+
+// invalidValueError reports err for the value at a field path. It returns nil if err is nil.
+func invalidValueError(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %v.", path, err)
+	e.Fields = []kb.FieldViolation{{Field: path, Description: err.Error()}}
+	return e
 }

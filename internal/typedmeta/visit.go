@@ -18,7 +18,7 @@ type visitor func(path string, v *v1.MetadataValue, raw json.RawMessage) error
 // visit calls f for each metadata value in m. raw is the JSON that m was decoded from, or nil.
 func visit(m protoreflect.Message, path string, raw json.RawMessage, f visitor) error {
 	if v, ok := m.Interface().(*v1.MetadataValue); ok {
-		return f(path, v, raw)
+		return visitValue(v, path, raw, f)
 	}
 	fields := fieldsWithValues(m.Descriptor())
 	if len(fields) == 0 {
@@ -38,6 +38,20 @@ func visit(m protoreflect.Message, path string, raw json.RawMessage, f visitor) 
 		}
 	}
 	return nil
+}
+
+// visitValue calls f for the items of a list, and then for the value itself. It rejects a list with
+// too many or the wrong items first, so that nested lists cost nothing.
+func visitValue(v *v1.MetadataValue, path string, raw json.RawMessage, f visitor) error {
+	if list := v.GetList(); list != nil {
+		if err := checkListItems(list); err != nil {
+			return invalidValueError(path, err)
+		}
+		if err := visit(list.ProtoReflect(), path+".list", decode[map[string]json.RawMessage](raw)["list"], f); err != nil {
+			return err
+		}
+	}
+	return f(path, v, raw)
 }
 
 func visitField(field protoreflect.FieldDescriptor, value protoreflect.Value, path string, raw json.RawMessage, f visitor) (err error) {

@@ -49,3 +49,10 @@ func ErrorReply(err error) *nodev1.KnowledgeBaseReply {
 func DoneReply() *nodev1.KnowledgeBaseReply {
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}
 }
+
+// InvalidFieldError rejects the value of a request field.
+func InvalidFieldError(field, why string) error {
+	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %s", field, why)
+	e.Fields = []kb.FieldViolation{{Field: field, Description: why}}
+	return e
+}

@@ -51,6 +51,8 @@ func valueOf(v *granaryv1.MetadataValue) (string, kb.ValueType) {
 		return strconv.FormatBool(value.Boolean), kb.ValueBoolean
 	case *granaryv1.MetadataValue_Time:
 		return kb.TimeText(value.Time.AsTime()), kb.ValueTime
+	case *granaryv1.MetadataValue_List:
+		return typedmeta.ListText(v), kb.ValueList
 	}
 	return v.GetText(), kb.ValueText
 }
@@ -73,6 +75,12 @@ func valueProto(text string, typ kb.ValueType) *granaryv1.MetadataValue {
 		if v, err := typedmeta.ParseNumber(text); err == nil {
 			return v
 		}
+	case kb.ValueList:
+		list := &granaryv1.MetadataList{}
+		for item, typ := range kb.ListItems(text) {
+			list.Values = append(list.Values, valueProto(item, typ))
+		}
+		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_List{List: list}}
 	case kb.ValueBoolean:
 		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == strconv.FormatBool(true)}}
 	case kb.ValueTime:

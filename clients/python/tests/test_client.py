@@ -80,6 +80,17 @@ class Client(unittest.TestCase):
         self.assertEqual([hit.knowledge_base_id for hit in [*first, *second]], ["right", "left"])
         self.assertEqual((first[0].typed_metadata["due"].time, second.next_page_token), (midnight, ""))
 
+    def test_lists_facets_suggestions_and_own_chunks_l5(self) -> None:
+        kb = self.granary.create_kb("facets")
+        chunk = v1.SourceChunk(text="Book trains.", headings=["Transport"], page=2)
+        kb.add_chunks([chunk, "Keep receipts."], id="travel", wait=True, metadata={"tags": ["ops", 2**63 - 1]})
+        kb.add_text("Deploy on trains.", id="deploy", wait=True, metadata={"tags": ("devops",)})
+        hit = kb.search("trains", filter='metadata.tags = "ops"').hits[0]
+        self.assertEqual((hit.text, hit.page, hit.metadata["tags"]), ("Book trains.", 2, '["ops",9223372036854775807]'))
+        self.assertEqual([one.text for one in kb.suggest("trans")], ["Transport"])
+        self.assertEqual([one.value for one in kb.facets("metadata.tags", value_prefix="d").facets[0].values], ["devops"])
+        self.assertEqual([one.display_name for one in kb.documents(order_by="name")], ["deploy", "travel"])
+
     def test_an_access_rule_hides_a_document(self) -> None:
         kb = self.granary.create_kb("rules")
         kb.add_text("The salary bands.", id="pay", allow=["group:ops"], deny=["user:u42"], wait=True)

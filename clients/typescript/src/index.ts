@@ -4,5 +4,5 @@ export { Granary, type Options, type ScopedTokenOptions } from "./client.js";
 export * from "./errors.js";
 export { type Added, KnowledgeBase } from "./kb.js";
 export type { Answer, Hit, KnowledgeBases, SearchOptions } from "./search.js";
-export type { AddOptions, Source } from "./sources.js";
+export type { AddOptions, OwnChunk, Source } from "./sources.js";
 export type { WatchedEvent, WatchOptions } from "./watch.js";

@@ -1,3 +1,4 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AccessOptions, accessOf } from "./access.js";
 import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
 import type { Granary } from "./client.js";
@@ -12,13 +13,18 @@ import {
   Unavailable,
 } from "./errors.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
-import { type AddOptions, describe, type Item, itemsOf, type Source } from "./sources.js";
+import { type AddOptions, describe, type Item, itemsOf, type OwnChunk, type Source } from "./sources.js";
 import {
   AccessRuleService,
   type Document,
   DocumentService,
   DocumentState,
   type ExplainAccessResponse,
+  type ListFacetsRequestSchema,
+  type ListFacetsResponse,
+  SearchService,
+  type Suggestion,
+  type SuggestRequestSchema,
   TextFormat,
 } from "./v1.js";
 import { Waiting } from "./waiting.js";
@@ -86,6 +92,17 @@ export class KnowledgeBase {
     return done;
   }
 
+  /** Adds a document that you have parsed and chunked yourself. Reusing an `id` creates a new version. */
+  async addChunks(chunks: OwnChunk[], options: AddOptions & { title?: string } = {}): Promise<Added> {
+    const list = { chunks: chunks.map((one) => (typeof one === "string" ? { text: one } : one)), title: options.title };
+    const [added] = await this.add(new Blob([JSON.stringify(list)]), {
+      name: options.id ?? options.title ?? "chunks",
+      ...options,
+      mediaType: "application/vnd.granary.chunks+json",
+    });
+    return added as Added;
+  }
+
   private async addOne(item: Item, options: AddOptions): Promise<Added> {
     const documents = this.granary.service(DocumentService);
     const spec = {
@@ -93,6 +110,7 @@ export class KnowledgeBase {
       documentId: item.id,
       displayName: item.name.slice(-1024),
       origin: item.origin,
+      mediaType: options.mediaType ?? "",
       ...describe(options),
       ...accessOf(options),
     };
@@ -164,13 +182,32 @@ export class KnowledgeBase {
     return new AnswerStream(this.granary, this.id, question, options);
   }
 
+  /** Completes what a user is typing from titles, names and headings. */
+  async suggest(
+    typed: string,
+    options: Omit<MessageInitShape<typeof SuggestRequestSchema>, "$typeName" | "knowledgeBase" | "query"> = {},
+  ): Promise<Suggestion[]> {
+    const request = { ...options, knowledgeBase: this.id, query: typed };
+    return (await this.granary.service(SearchService).suggest(request)).suggestions;
+  }
+
+  /** Counts documents by fields such as "type" and "metadata.team". Without fields, it lists the keys and values that exist. */
+  facets(
+    fields: string[] = [],
+    options: Omit<MessageInitShape<typeof ListFacetsRequestSchema>, "$typeName" | "knowledgeBase" | "fields"> = {},
+  ): Promise<ListFacetsResponse> {
+    return this.granary.service(SearchService).listFacets({ ...options, knowledgeBase: this.id, fields });
+  }
+
   /** Streams the events of the knowledge base, in order and without gaps. It reconnects automatically. */
   watch(options: WatchOptions = {}): AsyncGenerator<WatchedEvent> {
     return watch(this.granary, this.id, options);
   }
 
-  /** Lists the documents in order of creation. */
-  async *documents(options: { states?: DocumentState[]; originPrefix?: string } = {}): AsyncGenerator<Document> {
+  /** Lists the documents that match a filter, in order of creation or by a field such as "metadata.year desc". */
+  async *documents(
+    options: { states?: DocumentState[]; originPrefix?: string; filter?: string; orderBy?: string } = {},
+  ): AsyncGenerator<Document> {
     for (let pageToken = ""; ; ) {
       const request = { parent: this.id, pageSize: 200, pageToken, ...options };
       const page = await this.granary.service(DocumentService).listDocuments(request);

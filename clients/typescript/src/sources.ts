@@ -7,6 +7,11 @@ import { type DocumentSpec, type MetadataValue, MetadataValueSchema } from "./v1
 /** A file or folder path (Node.js only), a URL, or the content of a document. */
 export type Source = string | URL | Blob | Uint8Array<ArrayBuffer>;
 
+type Scalar = string | number | bigint | boolean;
+
+/** A chunk that you have made yourself. `headings` go from the outermost in, and `page` counts from 1. */
+export type OwnChunk = string | { text: string; headings?: string[]; page?: number };
+
 export interface AddOptions extends AccessOptions {
   /** Waits until the documents are processed, not just durably queued. */
   wait?: boolean;
@@ -14,8 +19,10 @@ export interface AddOptions extends AccessOptions {
   name?: string;
   /** The id of a single document. Reusing an id creates a new version of that document. */
   id?: string;
+  /** The media type. Default: detected from the name and content. */
+  mediaType?: string;
   /** Document metadata, for use in search filters. Pass integers beyond 2^53 as a bigint to keep all digits. */
-  metadata?: Record<string, string | number | bigint | boolean | Date>;
+  metadata?: Record<string, Scalar | Date | readonly Scalar[]>;
   /** The documents' own date, for ranking by recency. Default: a date in the name, the properties or the title. */
   date?: Date;
   /** When the documents expire and are erased. */
@@ -70,16 +77,20 @@ export function describe(
   options: AddOptions,
 ): Partial<Pick<DocumentSpec, "typedMetadata" | "documentTime" | "expiration">> {
   const typedMetadata = Object.fromEntries(
-    Object.entries(options.metadata ?? {}).map(([key, value]) => [
-      key,
-      create(MetadataValueSchema, typeof value === "bigint" ? integer(value) : { value: typed(value) }),
-    ]),
+    Object.entries(options.metadata ?? {}).map(([key, value]) => [key, metadataValue(value)]),
   );
   const described = { typedMetadata, ...(options.date ? { documentTime: timestampFromDate(options.date) } : {}) };
   if (!options.expires) {
     return described;
   }
   return { ...described, expiration: { case: "expireTime", value: timestampFromDate(options.expires) } };
+}
+
+function metadataValue(value: Scalar | Date | readonly Scalar[]): MetadataValue {
+  if (typeof value === "object" && "map" in value) {
+    return create(MetadataValueSchema, { value: { case: "list", value: { values: value.map(metadataValue) } } });
+  }
+  return create(MetadataValueSchema, typeof value === "bigint" ? integer(value) : { value: typed(value) });
 }
 
 function integer(value: bigint): Partial<Pick<MetadataValue, "value" | "decimal">> {

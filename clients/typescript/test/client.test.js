@@ -57,6 +57,18 @@ test("an access rule hides a document", async () => {
   assert.equal(await hits("u42"), 1);
 });
 
+test("lists, facets, suggestions and own chunks work (L5)", async () => {
+  const kb = await granary.createKb("js-facets");
+  const chunks = [{ text: "Book trains.", headings: ["Transport"], page: 2 }, "Keep receipts."];
+  await kb.addChunks(chunks, { id: "travel", wait: true, metadata: { tags: ["ops", 2n ** 63n - 1n] } });
+  await kb.add(new Blob(["Deploy on trains."]), { id: "deploy", wait: true, metadata: { tags: ["devops"] } });
+  const [hit] = await kb.search("trains", { filter: 'metadata.tags = "ops"' });
+  assert.deepEqual([hit.text, hit.page, hit.metadata.tags], ["Book trains.", 2, '["ops",9223372036854775807]']);
+  assert.equal((await kb.suggest("trans"))[0].text, "Transport");
+  assert.equal((await kb.facets(["metadata.tags"], { valuePrefix: "d" })).facets[0].values[0].value, "devops");
+  assert.equal((await kb.documents({ orderBy: "name" }).next()).value.displayName, "deploy");
+});
+
 test("a folder is added, found and cited", async () => {
   const kb = await granary.createKb("js-folder");
   await writeFile(join(folder, "keys.md"), "# Signing keys\n\n## Rotation\n\nRun the rotate command on any node.\n");

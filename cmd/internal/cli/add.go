@@ -90,7 +90,7 @@ func (o *addOptions) flags(f *pflag.FlagSet) {
 // describing are the flags that say what is added, and what is said of it.
 func (o *addOptions) describing(f *pflag.FlagSet) {
 	f.StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
-	f.StringArrayVar(&o.meta, "meta", nil, "metadata for filters: `key=value`, or key:=value for a number, time or boolean (repeatable)")
+	f.StringArrayVar(&o.meta, "meta", nil, "metadata for filters: `key=value`, or key:=value for a number, time, boolean or JSON list (repeatable)")
 	f.StringVar(&o.onDuplicate, "on-duplicate", "return", "action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
 	o.access.add(f)
 	f.BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")

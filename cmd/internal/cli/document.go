@@ -55,12 +55,15 @@ func (a *app) docList() *cobra.Command {
 		Use:   "list KB",
 		Short: "List the documents in a knowledge base",
 		Example: `  granary doc list handbook
-  granary doc list handbook --state failed --state embedding`,
+  granary doc list handbook --state failed --state embedding
+  granary doc list handbook --filter 'metadata.tags = "ops"' --sort 'metadata.year desc'`,
 		Args: exactArgs("KB"),
 	}
 	states := cmd.Flags().StringSlice("state", nil, "filter by `state` (repeatable)")
+	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
+	orderBy := cmd.Flags().String("sort", "", "sort by this `field`: name, title, type, language, created, updated, size or metadata.KEY; append \" desc\" to reverse")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
-		req := &granaryv1.ListDocumentsRequest{Parent: kbName(args[0]), PageSize: listPage}
+		req := &granaryv1.ListDocumentsRequest{Parent: kbName(args[0]), PageSize: listPage, Filter: *filter, OrderBy: *orderBy}
 		for _, text := range *states {
 			n, err := parseEnum(granaryv1.DocumentState(0).Descriptor(), text)
 			if err != nil {

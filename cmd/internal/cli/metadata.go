@@ -13,7 +13,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// setMetadata reads --meta: key=value is text; key:=value is a number, true or false, or a time.
+// setMetadata reads --meta: key=value is text; key:=value is a number, true or false, a time or a JSON array.
 func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 	spec.Metadata = map[string]string{}
 	for _, text := range texts {
@@ -30,8 +30,11 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 		if errors.Is(err, kb.ErrInexactNumber) {
 			return usagef("--meta %s: %v (%s=%s)", text, err, key, value)
 		}
+		if err != nil && strings.HasPrefix(value, "[") {
+			return usagef("--meta %s: %v", text, err)
+		}
 		if err != nil {
-			return usagef("--meta %s: %q is not a number, a boolean or a time (2027-03-01, 2027-03-01T09:00:00Z); for a string, use %s=%s",
+			return usagef("--meta %s: %q is not a number, a boolean, a list or a time (2027-03-01, 2027-03-01T09:00:00Z); for a string, use %s=%s",
 				text, value, key, value)
 		}
 		if spec.TypedMetadata == nil {
@@ -42,8 +45,11 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 	return nil
 }
 
-// typedValue parses a boolean, a time or a number.
+// typedValue parses a list, a boolean, a time or a number.
 func typedValue(text string) (*granaryv1.MetadataValue, error) {
+	if strings.HasPrefix(text, "[") {
+		return typedmeta.ParseList(text)
+	}
 	switch text {
 	case "true", "false":
 		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == "true"}}, nil

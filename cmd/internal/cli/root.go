@@ -143,7 +143,7 @@ binary is both the server and its command-line client.`,
   granary doc add handbook ./docs --wait # index a folder
   granary search handbook "how do I take parental leave"`,
 	})
-	root.AddCommand(a.kbCommand(), a.docCommand(), a.fileCommand(), a.draftCommand(), a.syncCommand(), a.siteCommand(), a.watchCommand(), a.searchCommand(), a.askCommand(), a.feedbackCommand(), a.mcpCommand(),
+	root.AddCommand(a.kbCommand(), a.docCommand(), a.fileCommand(), a.draftCommand(), a.syncCommand(), a.siteCommand(), a.watchCommand(), a.searchCommand(), a.suggestCommand(), a.facetsCommand(), a.askCommand(), a.feedbackCommand(), a.mcpCommand(),
 		a.tenantCommand(), a.usageCommand(), a.receiptCommand(), a.workspaceCommand(), a.keyCommand(), a.roleCommand(), a.webhookCommand(),
 		a.ruleCommand(), a.groupCommand(),
 		a.loginCommand(), a.logoutCommand(), a.whoamiCommand(),

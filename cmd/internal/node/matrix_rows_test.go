@@ -211,6 +211,8 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"Search": one(func(m *matrix) proto.Message {
 		return &granaryv1.SearchRequest{KnowledgeBase: m.kb, Query: "signing key"}
 	}),
+	"Suggest":    one(func(m *matrix) proto.Message { return &granaryv1.SuggestRequest{KnowledgeBase: m.kb, Query: "z"} }),
+	"ListFacets": one(func(m *matrix) proto.Message { return &granaryv1.ListFacetsRequest{KnowledgeBase: m.kb} }),
 	"ExplainSearch": one(func(m *matrix) proto.Message {
 		return &granaryv1.SearchRequest{KnowledgeBase: m.kb, Query: "signing key"}
 	}),

@@ -102,7 +102,7 @@ func (ws *worlds) checkAdminSeesHidden() {
 		}
 	}
 	for _, rpc := range everyRPC() {
-		if slices.Contains([]protoreflect.Name{"Search", "ListDocuments", "GetDocumentText", "ListChunks", "DownloadDocument", "ExportKnowledgeBase", "WatchEvents", "ListRevisions", "ListFeedback"}, rpc.Name()) {
+		if slices.Contains([]protoreflect.Name{"Search", "Suggest", "ListFacets", "ListDocuments", "GetDocumentText", "ListChunks", "DownloadDocument", "ExportKnowledgeBase", "WatchEvents", "ListRevisions", "ListFeedback"}, rpc.Name()) {
 			if got := fmt.Sprint(w.callJSON(rpc, "Bearer "+w.admin.Token, matrixRows[string(rpc.Name())](&w.matrix))); !strings.Contains(got, secretWord) {
 				ws.Fatalf("%s does not show the admin a hidden document: %s", rpc.Name(), got)
 			}
@@ -229,6 +229,9 @@ func listVariants(w *world) []proto.Message {
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, NameContains: secretWord, Count: true},
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, After: "doc1"},
 		&granaryv1.ListDocumentsRequest{Parent: w.kb, After: "erased"},
+		&granaryv1.ListDocumentsRequest{Parent: w.kb, Filter: `metadata.name : "*"`, OrderBy: "metadata.name desc", Count: true},
+		&granaryv1.SuggestRequest{KnowledgeBase: w.kb, Query: "d", Limit: 2},
+		&granaryv1.ListFacetsRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord, MaxValues: 1},
 		&granaryv1.ListRevisionsRequest{Name: w.kb, PageSize: 3},
 		&granaryv1.ListRevisionsRequest{Name: w.kb, DocumentId: "doc1"},
 		&granaryv1.ListKnowledgeBasesRequest{Full: true},

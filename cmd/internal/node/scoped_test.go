@@ -57,7 +57,7 @@ func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
 	m.settle()
 	admin := nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer "))
 	token := "Bearer " + mint(t, m.w.base, admin, &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}, User: "u17", CallsPerMinute: 1000}).Token
-	open := []string{"Search", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText", "ListChunks", "DownloadDocument", "WhoAmI"}
+	open := []string{"Search", "Suggest", "ListFacets", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText", "ListChunks", "DownloadDocument", "WhoAmI"}
 	for _, rpc := range everyRPC() {
 		want := connect.CodePermissionDenied
 		switch {

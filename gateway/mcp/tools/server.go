@@ -82,6 +82,7 @@ func NewServer(cfg Config, one bool) *mcp.Server {
 	add(s, t, one, "query", "Search passages", queryAbout, t.query)
 	add(s, t, one, "read", "Read part of a document", readAbout, t.read)
 	add(s, t, one, "grep", "Find exact words", grepAbout, t.grep)
+	add(s, t, one, "list_facets", "List filter fields and values", facetsAbout, t.facets)
 	if !one {
 		add(s, t, one, "list_knowledge_bases", "List knowledge bases", listAbout, t.list)
 	}

@@ -17,6 +17,7 @@ const (
 	ValueNumber  ValueType = 2
 	ValueBoolean ValueType = 3
 	ValueTime    ValueType = 4
+	ValueList    ValueType = 120 // see [ListItems]
 )
 
 // ValueTypes maps the keys of non-string metadata values to their types.

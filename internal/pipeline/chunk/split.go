@@ -23,6 +23,9 @@ func Split(doc *pipeline.Parsed, opt Options) ([]pipeline.Chunk, error) {
 	if err != nil {
 		return nil, err
 	}
+	if doc.ChunkHeadings != nil {
+		return supplied(doc, blocks, opt)
+	}
 	p := newPacker(doc, opt.withDefaults())
 	for i, b := range blocks {
 		if b.Kind == pipeline.BlockTable {

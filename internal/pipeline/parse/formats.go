@@ -18,6 +18,7 @@ func formats(engine *pdf.Engine) []core.Format {
 		{Extensions: ".html .htm .xhtml", MediaTypes: []string{core.TypeHTML, "application/xhtml+xml"}, ReadText: htmldoc.Parse, Verbose: true},
 		{Extensions: ".csv .tsv .tab", MediaTypes: []string{core.TypeCSV, core.TypeTSV, "application/csv"}, ReadText: textdoc.ParseCSV},
 		{Extensions: ".json .jsonc .jsonl .ndjson .geojson", MediaTypes: []string{core.TypeJSON, core.TypeJSONL, "application/jsonl", "application/x-jsonlines", "text/json"}, ReadText: textdoc.ParseJSON},
+		{Extensions: ".chunks", MediaTypes: []string{core.TypeChunks}, ReadText: textdoc.ParseChunks},
 		{Extensions: ".xml .rss .atom .opml .enex .svg .xsd .xsl .fodt .fods .fodp", MediaTypes: []string{core.TypeXML, "text/xml", "text/x-opml"}, ReadText: parseXML, Verbose: true},
 		{Extensions: ".go", MediaTypes: []string{core.TypeCode, "application/javascript", "text/javascript", "text/css", "application/sql"}, ReadText: textdoc.ParseCode}, // and other languages
 		{Extensions: ".ipynb", MediaTypes: []string{core.TypeNotebook}, ReadText: textdoc.ParseNotebook, Verbose: true},

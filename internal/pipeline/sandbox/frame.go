@@ -44,6 +44,8 @@ type answerFrame struct {
 	Parsed *pipeline.Parsed `json:"parsed,omitempty"`
 	Text   int              `json:"text"`   // bytes
 	Blocks int              `json:"blocks"` // count
+	// Chunked announces one more frame, with Parsed.ChunkHeadings as JSON.
+	Chunked bool `json:"chunked,omitempty"`
 
 	// Pages above 0 make it a question: a picture with so many follows.
 	Pages int `json:"pages,omitempty"`
@@ -106,13 +108,30 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	}
 	meta := *out
 	meta.Text, meta.Blocks = "", nil
-	if err := writeJSON(w, answerFrame{ID: id, Parsed: &meta, Text: len(out.Text), Blocks: len(out.Blocks)}); err != nil {
+	if err := writeJSON(w, answerFrame{ID: id, Parsed: &meta, Text: len(out.Text), Blocks: len(out.Blocks), Chunked: out.ChunkHeadings != nil}); err != nil {
 		return err
 	}
 	if err := writeFrame(w, []byte(out.Text)); err != nil {
 		return err
 	}
-	return writeFrame(w, encodeBlocks(out.Blocks))
+	if err := writeFrame(w, encodeBlocks(out.Blocks)); err != nil || out.ChunkHeadings == nil {
+		return err
+	}
+	headings, err := json.Marshal(out.ChunkHeadings)
+	if err != nil {
+		return err
+	}
+	return writeFrame(w, headings)
+}
+
+// readChunkHeadings reads the frame that [answerFrame.Chunked] announces.
+func readChunkHeadings(r io.Reader, out *pipeline.Parsed, lim parse.Limits) error {
+	const maxEscape = 6 // bytes of JSON for one byte of the source
+	data, err := readFrame(r, maxEscape*lim.TextBytes)
+	if err == nil && json.Unmarshal(data, &out.ChunkHeadings) != nil {
+		return fmt.Errorf("%w: bad headings", errProtocol)
+	}
+	return err
 }
 
 // readAnswer reads the answer to job id, and leaves the questions before it to asked, if there
@@ -150,6 +169,11 @@ func readAnswer(r io.Reader, id uint64, lim parse.Limits, asked func(pages int) 
 	out.Text = string(text)
 	if out.Blocks, err = decodeBlocks(raw, a.Blocks); err != nil {
 		return nil, nil, err
+	}
+	if a.Chunked {
+		if err := readChunkHeadings(r, out, lim); err != nil {
+			return nil, nil, err
+		}
 	}
 	if err := parse.Check(out); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", errProtocol, err)

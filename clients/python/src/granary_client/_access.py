@@ -18,3 +18,8 @@ def access_rule(allow: Sequence[str] | None, deny: Sequence[str], access: v1.Acc
     if isinstance(allow, str) or isinstance(deny, str):
         raise TypeError("allow and deny take a list of principals")
     return v1.AccessRule(allow=[v1.AllowList(principals=["everyone"] if allow is None else list(allow))], deny=list(deny))
+
+
+def end_user(user: str, groups: Sequence[str]) -> v1.EndUser | None:
+    """Returns the user on whose behalf a call is made, if there is one."""
+    return v1.EndUser(user=user, groups=list(groups)) if user or groups else None

@@ -8,20 +8,20 @@ import io
 import os
 import re
 import unicodedata
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from numbers import Integral
 from pathlib import Path
-from typing import IO, Union
+from typing import IO, Any, Union
 
 from ._message import MAX_SAFE_INTEGER, as_datetime
-from .v1 import Document, DocumentSpec, MetadataValue
+from .v1 import Document, DocumentSpec, MetadataList, MetadataValue
 
 Source = Union[str, "os.PathLike[str]", bytes]
 """A file path, a folder path, an http(s) URL, or the content of a document."""
 
-Metadata = Mapping[str, Union[str, int, float, Decimal, bool, datetime.date]]
+Metadata = Mapping[str, Union[str, int, float, Decimal, bool, datetime.date, Sequence[Union[str, int, float, Decimal, bool]]]]
 """Document metadata, for use in search filters. 64-bit integers keep all their digits."""
 
 PART = 4 << 20
@@ -150,20 +150,28 @@ def describe(spec: DocumentSpec, metadata: Metadata, expires: datetime.date | da
     for key, value in metadata.items():
         if isinstance(value, str):
             spec.metadata[key] = value
-        elif isinstance(value, bool):
-            spec.typed_metadata[key] = MetadataValue(boolean=value)
-        elif isinstance(value, datetime.date):
-            spec.typed_metadata[key] = MetadataValue(time=as_datetime(value))
-        elif _needs_decimal(value):
-            spec.typed_metadata[key] = MetadataValue(decimal=str(value))
         else:
-            spec.typed_metadata[key] = MetadataValue(number=float(value))
+            spec.typed_metadata[key] = _typed(value)
     if isinstance(expires, datetime.timedelta):
         spec.ttl = expires
     elif expires:
         spec.expire_time = as_datetime(expires)
     if date:
         spec.document_time = as_datetime(date)
+
+
+def _typed(value: Any) -> MetadataValue:
+    if isinstance(value, str):
+        return MetadataValue(text=value)
+    if isinstance(value, bool):
+        return MetadataValue(boolean=value)
+    if isinstance(value, datetime.date):
+        return MetadataValue(time=as_datetime(value))
+    if isinstance(value, Sequence) and not isinstance(value, bytes):
+        return MetadataValue(list=MetadataList(values=[_typed(item) for item in value]))
+    if _needs_decimal(value):
+        return MetadataValue(decimal=str(value))
+    return MetadataValue(number=float(value))
 
 
 def _needs_decimal(value: object) -> bool:

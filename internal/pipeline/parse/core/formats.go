@@ -52,6 +52,7 @@ const (
 	TypeTSV      = "text/tab-separated-values"
 	TypeJSON     = "application/json"
 	TypeJSONL    = "application/x-ndjson"
+	TypeChunks   = "application/vnd.granary.chunks+json"
 	TypeXML      = "application/xml"
 	TypeEPUB     = "application/epub+zip"
 	TypeCode     = "text/x-source"

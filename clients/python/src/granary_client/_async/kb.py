@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Sequence
 from contextlib import aclosing
 
 import anyio
 
 from .. import _protocol as protocol
 from .. import v1
-from .._access import RULE_IGNORED, access_rule
+from .._access import RULE_IGNORED, access_rule, end_user
+from .._chunks import CHUNKS_TYPE, encode_chunks
 from .._search import settings
 from .._sources import PART, Added, Item, Metadata, Source, describe, items
 from .._waiting import Waiting
@@ -106,11 +107,35 @@ class AsyncKnowledgeBase(AsyncAsking):
         access: v1.AccessRule | None = None,
     ) -> Added:
         """Adds a text document. Reusing an ``id`` creates a new version of that document."""
-        begin = await self._position() if wait else ""
         spec = v1.DocumentSpec(knowledge_base=self.id, document_id=id, display_name=name or id or "text.txt")
         spec.access = access_rule(allow, deny, access)
         describe(spec, metadata or {}, expires, date)
-        added = await self._add(Item(name=spec.display_name, data=text.encode()), spec)
+        return await self._add_content(text.encode(), spec, wait=wait)
+
+    async def add_chunks(
+        self,
+        chunks: Iterable[str | v1.SourceChunk],
+        *,
+        id: str = "",
+        name: str = "",
+        title: str = "",
+        wait: bool = False,
+        metadata: Metadata | None = None,
+        date: datetime.date | None = None,
+        expires: datetime.date | datetime.timedelta | None = None,
+        allow: Sequence[str] | None = None,
+        deny: Sequence[str] = (),
+        access: v1.AccessRule | None = None,
+    ) -> Added:
+        """Adds a document that you have parsed and chunked yourself. The other arguments work as in ``add_text``."""
+        spec = v1.DocumentSpec(knowledge_base=self.id, document_id=id, display_name=name or id or title, media_type=CHUNKS_TYPE)
+        spec.access = access_rule(allow, deny, access)
+        describe(spec, metadata or {}, expires, date)
+        return await self._add_content(encode_chunks(chunks, title), spec, wait=wait)
+
+    async def _add_content(self, data: bytes, spec: v1.DocumentSpec, *, wait: bool) -> Added:
+        begin = await self._position() if wait else ""
+        added = await self._add(Item(name=spec.display_name, data=data), spec)
         if wait:
             for error in (await self._processed({added.source: added}, begin)).values():
                 raise error
@@ -210,6 +235,40 @@ class AsyncKnowledgeBase(AsyncAsking):
             )
         )
 
+    async def suggest(
+        self, typed: str, *, limit: int = 0, filter: str = "", as_user: str = "", as_groups: Sequence[str] = ()
+    ) -> list[v1.Suggestion]:
+        """Completes what a user is typing from titles, names and headings. The default ``limit`` is 8."""
+        request = v1.SuggestRequest(knowledge_base=self.id, query=typed, limit=limit, filter=filter, as_user=end_user(as_user, as_groups))
+        return (await self._api.search.suggest(request)).suggestions
+
+    async def facets(
+        self,
+        *fields: str,
+        filter: str = "",
+        query: str = "",
+        max_values: int = 0,
+        value_prefix: str = "",
+        as_user: str = "",
+        as_groups: Sequence[str] = (),
+    ) -> v1.ListFacetsResponse:
+        """Counts documents by fields such as ``type``, ``language`` and ``metadata.team``.
+
+        Without fields, it lists the keys and values that exist. With a ``query``, it counts only the
+        documents of the 100 best hits.
+        """
+        return await self._api.search.list_facets(
+            v1.ListFacetsRequest(
+                knowledge_base=self.id,
+                fields=list(fields),
+                filter=filter,
+                query=query,
+                max_values=max_values,
+                value_prefix=value_prefix,
+                as_user=end_user(as_user, as_groups),
+            )
+        )
+
     async def watch(self, *, resume_token: str = "", from_start: bool = False) -> AsyncGenerator[WatchedEvent, None]:
         """Streams the events of the knowledge base, in order and without gaps.
 
@@ -241,9 +300,12 @@ class AsyncKnowledgeBase(AsyncAsking):
             await anyio.sleep(protocol.backoff(failures) if pause is None else pause)
             failures += 1
 
-    async def documents(self, *, states: list[v1.DocumentState] | None = None) -> AsyncIterator[v1.Document]:
-        """Lists the documents in order of creation."""
-        async for document in self._list(v1.ListDocumentsRequest(parent=self.id, states=states or [], page_size=200)):
+    async def documents(
+        self, *, states: list[v1.DocumentState] | None = None, filter: str = "", order_by: str = ""
+    ) -> AsyncIterator[v1.Document]:
+        """Lists the documents that match a filter, in order of creation or by a field such as ``metadata.year desc``."""
+        request = v1.ListDocumentsRequest(parent=self.id, states=states or [], filter=filter, order_by=order_by, page_size=200)
+        async for document in self._list(request):
             yield document
 
     async def members(self, archive: str) -> AsyncIterator[v1.Document]:

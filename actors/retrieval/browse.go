@@ -1,0 +1,114 @@
+package retrieval
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	defaultSuggestions = 8
+	defaultFacetValues = 10
+)
+
+// ParseDocumentFilter parses a filter that selects whole documents, and adds the filter of the
+// caller's scoped token. The error is a *kb.Error.
+func ParseDocumentFilter(text string, h *nodev1.Header) (*search.Filter, error) {
+	filter, err := search.ParseFilter(text)
+	switch {
+	case err != nil:
+		return nil, filterError(err)
+	case filter.RefersToPages():
+		return nil, filterError(errors.New("the field page can be used only in a search"))
+	}
+	scope, err := ParseScopeFilter(h.GetScopedCaller().GetFilter())
+	return scope.And(filter), err
+}
+
+// Browser answers one request for suggestions or facets from the committed index. It reads neither
+// chunks nor vectors.
+type Browser struct {
+	target      Target
+	view        *search.View
+	ruleChanges int64
+}
+
+// NewBrowser takes the current view of a target's index. Call it on the knowledge base's mailbox.
+// Its methods may run on any goroutine.
+func NewBrowser(t Target) *Browser {
+	return &Browser{target: t, view: t.Engine.View(), ruleChanges: t.Index.RuleChanges.Load()}
+}
+
+// read calls f with the view that the caller may see. Names and metadata change in place, so it
+// fails with a retryable error if a document got another access rule meanwhile.
+func (b *Browser) read(f func(*search.View)) error {
+	t, v := &b.target, b.view
+	if t.Access.Restricted {
+		v = v.Restrict(t.Index.masksFor(t.Access.Policy), t.Access.indexReader(t.Index.ruleOf))
+	}
+	f(v)
+	if t.Access.Reader != nil && t.Index.RuleChanges.Load() != b.ruleChanges {
+		return grain.ChangedError()
+	}
+	return nil
+}
+
+// Suggest completes the query of a request. filter replaces the request's.
+func (b *Browser) Suggest(r *granaryv1.SuggestRequest, filter *search.Filter) (*granaryv1.SuggestResponse, error) {
+	out := &granaryv1.SuggestResponse{Revision: b.target.Revision}
+	err := b.read(func(v *search.View) {
+		for _, s := range v.Suggest(r.GetQuery(), filter, int(cmp.Or(r.GetLimit(), defaultSuggestions))) {
+			out.Suggestions = append(out.Suggestions, &granaryv1.Suggestion{Text: s.Text, Kind: granaryv1.SuggestionKind(s.Kind + 1),
+				Document: wire.DocumentName(b.target.KB, s.DocumentID), DisplayName: s.Name, Chunk: int32(s.Chunk)})
+		}
+	})
+	return out, err
+}
+
+// ParseFacets validates a request for facets. The error is a *kb.Error.
+func ParseFacets(m *nodev1.ListFacets, h *nodev1.Header) (q search.FacetQuery, err error) {
+	r := m.GetRequest()
+	q = search.FacetQuery{MaxValues: int(cmp.Or(r.GetMaxValues(), defaultFacetValues)), ValuePrefix: r.GetValuePrefix()}
+	for i, name := range r.GetFields() {
+		field, ok := search.ParseFacetField(name)
+		if !ok {
+			return q, wire.InvalidFieldError(fmt.Sprintf("fields[%d]", i), fmt.Sprintf("cannot count by %q; use type, language or metadata.KEY", name))
+		}
+		q.Fields = append(q.Fields, field)
+	}
+	filter := r.GetFilter()
+	if r.GetQuery() != "" { // the search has applied the filter
+		q.Among, filter = append([]string{}, m.GetDocumentIds()...), ""
+	}
+	q.Filter, err = ParseDocumentFilter(filter, h)
+	return q, err
+}
+
+var valueTypeNames = map[kb.ValueType]string{kb.ValueText: "text", kb.ValueNumber: "number", kb.ValueBoolean: "boolean", kb.ValueTime: "time", kb.ValueList: "list"}
+
+// Facets counts documents.
+func (b *Browser) Facets(q search.FacetQuery) (*granaryv1.ListFacetsResponse, error) {
+	var counted search.FacetResult
+	if err := b.read(func(v *search.View) { counted = v.Facets(q) }); err != nil {
+		return nil, err
+	}
+	out := &granaryv1.ListFacetsResponse{Revision: b.target.Revision, DocumentCount: int32(counted.Documents), MoreFields: counted.MoreFields}
+	for _, f := range counted.Facets {
+		facet := &granaryv1.Facet{Field: f.Field.String(), DocumentCount: int32(f.Documents), ValueCount: int32(f.Distinct)}
+		for _, typ := range f.Types {
+			facet.Types = append(facet.Types, valueTypeNames[typ])
+		}
+		for _, v := range f.Values {
+			facet.Values = append(facet.Values, &granaryv1.FacetValue{Value: v.Value, Count: int32(v.Count), Filter: f.Field.FilterFor(v.Value)})
+		}
+		out.Facets = append(out.Facets, facet)
+	}
+	return out, nil
+}

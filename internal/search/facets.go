@@ -1,0 +1,187 @@
+package search
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/topk"
+)
+
+// MaxFacetFields is how many fields one count covers.
+const MaxFacetFields = 64
+
+// FacetField is a field that documents can be counted by.
+type FacetField struct {
+	field field
+	key   string // for metadata
+}
+
+// ParseFacetField parses type, language or metadata.KEY.
+func ParseFacetField(name string) (FacetField, bool) {
+	if key, ok := MetadataKey(name); ok {
+		return FacetField{fieldMetadata, key}, true
+	}
+	f, _, ok := fieldOf(name)
+	return FacetField{field: f}, ok && (f == fieldType || f == fieldLanguage)
+}
+
+// MetadataKey returns the key of a field name such as metadata.team. The key may be quoted as in a filter.
+func MetadataKey(name string) (key string, ok bool) {
+	if key, ok = strings.CutPrefix(name, quotedKeyPrefix); !ok || key == "" {
+		return "", false
+	}
+	if key[0] != '"' && key[0] != '\'' {
+		return key, true
+	}
+	l := lexer{text: key}
+	token, err := l.next()
+	return token.text, err == nil && l.pos == len(key) && token.text != ""
+}
+
+// String returns the field as a filter spells it.
+func (f FacetField) String() string {
+	switch {
+	case f.field == fieldType:
+		return "type"
+	case f.field == fieldLanguage:
+		return "language"
+	case strings.ContainsFunc(f.key, func(r rune) bool { return !isWordRune(r, false) }):
+		return quotedKeyPrefix + quoteForFilter(f.key)
+	}
+	return quotedKeyPrefix + f.key
+}
+
+// FilterFor returns the filter that selects the documents with a value.
+func (f FacetField) FilterFor(value string) string { return f.String() + " = " + quoteForFilter(value) }
+
+var filterEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+func quoteForFilter(text string) string { return `"` + filterEscaper.Replace(text) + `"` }
+
+// FacetQuery says which documents to count, and by what.
+type FacetQuery struct {
+	Fields      []FacetField // none: type, language and the most frequent metadata keys
+	Filter      *Filter      // must not refer to pages
+	Among       []string     // document ids; nil: all documents
+	MaxValues   int          // per field; positive
+	ValuePrefix string       // ignores case
+}
+
+// FacetResult is the result of [View.Facets].
+type FacetResult struct {
+	Facets     []Facet
+	Documents  int  // how many were counted
+	MoreFields bool // the query named no fields, and some were left out
+}
+
+// Facet has the most frequent values of one field.
+type Facet struct {
+	Field     FacetField
+	Values    []FacetValue // by descending count, then by value
+	Documents int          // that have a value
+	Distinct  int          // values, including those beyond the limit
+	Types     []kb.ValueType
+}
+
+// FacetValue is a value and the number of documents that have it.
+type FacetValue struct {
+	Value string
+	Count int
+}
+
+// selection is the part of one segment that a facet query counts.
+type selection struct {
+	columns columns
+	docs    bitmap
+}
+
+// Facets counts the live documents of the view by the values of fields.
+func (v *View) Facets(q FacetQuery) (out FacetResult) {
+	var selections []selection
+	for i := range v.segs {
+		s := &v.segs[i]
+		docs := s.selectDocuments(q.Filter)
+		if q.Among != nil {
+			docs = s.seg.selectByID(docs, q.Among)
+		}
+		if n := docs.count(); n > 0 {
+			out.Documents += n
+			selections = append(selections, selection{s.seg.columns(), docs})
+		}
+	}
+	if len(q.Fields) == 0 {
+		q.Fields, out.MoreFields = frequentFields(selections)
+	}
+	for _, f := range q.Fields {
+		out.Facets = append(out.Facets, countFacet(selections, f, &q))
+	}
+	return out
+}
+
+func (s *Segment) selectByID(candidates bitmap, ids []string) bitmap {
+	out := newBitmap(len(s.docs))
+	for _, id := range ids {
+		if doc, ok := s.find(id); ok && candidates.has(doc) {
+			out.set(doc)
+		}
+	}
+	return out
+}
+
+// frequentFields returns type, language and the metadata keys that most selected documents have.
+func frequentFields(selections []selection) (fields []FacetField, more bool) {
+	documents := make(map[string]int)
+	for _, s := range selections {
+		for f, c := range s.columns {
+			if n := c.countDocuments(s.docs); n > 0 && f.field == fieldMetadata {
+				documents[f.key] += n
+			}
+		}
+	}
+	fields = []FacetField{{field: fieldType}, {field: fieldLanguage}}
+	keys := mostFrequent(documents, MaxFacetFields-len(fields))
+	for _, key := range keys {
+		fields = append(fields, FacetField{fieldMetadata, key.Value})
+	}
+	return fields, len(keys) < len(documents)
+}
+
+func countFacet(selections []selection, f FacetField, q *FacetQuery) Facet {
+	out, counts, prefix := Facet{Field: f}, make(map[string]int), strings.ToLower(q.ValuePrefix)
+	types := make(map[kb.ValueType]bool)
+	for _, s := range selections {
+		c := s.columns[f]
+		if c == nil {
+			continue
+		}
+		out.Documents += c.countDocuments(s.docs)
+		for i, n := range c.countValues(s.docs) {
+			v := c.values[i]
+			if n == 0 {
+				continue
+			}
+			if v.inList {
+				v.typ = kb.ValueList
+			}
+			types[v.typ] = true
+			if prefix == "" || strings.HasPrefix(strings.ToLower(v.text), prefix) {
+				counts[v.text] += int(n)
+			}
+		}
+	}
+	out.Values, out.Distinct, out.Types = mostFrequent(counts, q.MaxValues), len(counts), slices.Sorted(maps.Keys(types))
+	return out
+}
+
+func mostFrequent(counts map[string]int, limit int) []FacetValue {
+	top := topk.New(limit, func(a, b FacetValue) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Value, b.Value))
+	})
+	for value, n := range counts {
+		top.Add(FacetValue{value, n})
+	}
+	return top.Sorted()
+}
