@@ -291,6 +291,7 @@ type MetadataValue struct {
 	//	*MetadataValue_Number
 	//	*MetadataValue_Boolean
 	//	*MetadataValue_Time
+	//	*MetadataValue_List
 	Value isMetadataValue_Value `protobuf_oneof:"value"`
 	// The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
 	// number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
@@ -373,6 +374,15 @@ func (x *MetadataValue) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *MetadataValue) GetList() *MetadataList {
+	if x != nil {
+		if x, ok := x.Value.(*MetadataValue_List); ok {
+			return x.List
+		}
+	}
+	return nil
+}
+
 func (x *MetadataValue) GetDecimal() string {
 	if x != nil {
 		return x.Decimal
@@ -402,6 +412,10 @@ type MetadataValue_Time struct {
 	Time *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3,oneof"`
 }
 
+type MetadataValue_List struct {
+	List *MetadataList `protobuf:"bytes,120,opt,name=list,proto3,oneof"`
+}
+
 func (*MetadataValue_Text) isMetadataValue_Value() {}
 
 func (*MetadataValue_Number) isMetadataValue_Value() {}
@@ -409,6 +423,55 @@ func (*MetadataValue_Number) isMetadataValue_Value() {}
 func (*MetadataValue_Boolean) isMetadataValue_Value() {}
 
 func (*MetadataValue_Time) isMetadataValue_Value() {}
+
+func (*MetadataValue_List) isMetadataValue_Value() {}
+
+// A list in metadata, such as tags. Its text form is a JSON array, which may have at most 1,024
+// characters.
+type MetadataList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 100 strings, numbers and booleans.
+	Values        []*MetadataValue `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataList) Reset() {
+	*x = MetadataList{}
+	mi := &file_granary_v1_document_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataList) ProtoMessage() {}
+
+func (x *MetadataList) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataList.ProtoReflect.Descriptor instead.
+func (*MetadataList) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *MetadataList) GetValues() []*MetadataValue {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
 
 // The error that made a document version fail or wait for a retry.
 type DocumentError struct {
@@ -427,7 +490,7 @@ type DocumentError struct {
 
 func (x *DocumentError) Reset() {
 	*x = DocumentError{}
-	mi := &file_granary_v1_document_proto_msgTypes[1]
+	mi := &file_granary_v1_document_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +502,7 @@ func (x *DocumentError) String() string {
 func (*DocumentError) ProtoMessage() {}
 
 func (x *DocumentError) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[1]
+	mi := &file_granary_v1_document_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +515,7 @@ func (x *DocumentError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentError.ProtoReflect.Descriptor instead.
 func (*DocumentError) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{1}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *DocumentError) GetReason() string {
@@ -572,7 +635,7 @@ type Document struct {
 
 func (x *Document) Reset() {
 	*x = Document{}
-	mi := &file_granary_v1_document_proto_msgTypes[2]
+	mi := &file_granary_v1_document_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +647,7 @@ func (x *Document) String() string {
 func (*Document) ProtoMessage() {}
 
 func (x *Document) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[2]
+	mi := &file_granary_v1_document_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +660,7 @@ func (x *Document) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Document.ProtoReflect.Descriptor instead.
 func (*Document) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Document) GetName() string {
@@ -901,7 +964,7 @@ type DocumentSpec struct {
 
 func (x *DocumentSpec) Reset() {
 	*x = DocumentSpec{}
-	mi := &file_granary_v1_document_proto_msgTypes[3]
+	mi := &file_granary_v1_document_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -913,7 +976,7 @@ func (x *DocumentSpec) String() string {
 func (*DocumentSpec) ProtoMessage() {}
 
 func (x *DocumentSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[3]
+	mi := &file_granary_v1_document_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -926,7 +989,7 @@ func (x *DocumentSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentSpec.ProtoReflect.Descriptor instead.
 func (*DocumentSpec) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DocumentSpec) GetKnowledgeBase() string {
@@ -1073,6 +1136,7 @@ type CreateDocumentRequest struct {
 	//	*CreateDocumentRequest_Url
 	//	*CreateDocumentRequest_UploadToken
 	//	*CreateDocumentRequest_File
+	//	*CreateDocumentRequest_Chunks
 	Source isCreateDocumentRequest_Source `protobuf_oneof:"source"`
 	// Dry run: validates the request without changing anything.
 	ValidateOnly  bool `protobuf:"varint,6,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
@@ -1082,7 +1146,7 @@ type CreateDocumentRequest struct {
 
 func (x *CreateDocumentRequest) Reset() {
 	*x = CreateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[4]
+	mi := &file_granary_v1_document_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1158,7 @@ func (x *CreateDocumentRequest) String() string {
 func (*CreateDocumentRequest) ProtoMessage() {}
 
 func (x *CreateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[4]
+	mi := &file_granary_v1_document_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1171,7 @@ func (x *CreateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CreateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CreateDocumentRequest) GetSpec() *DocumentSpec {
@@ -1169,6 +1233,15 @@ func (x *CreateDocumentRequest) GetFile() string {
 	return ""
 }
 
+func (x *CreateDocumentRequest) GetChunks() *ChunkList {
+	if x != nil {
+		if x, ok := x.Source.(*CreateDocumentRequest_Chunks); ok {
+			return x.Chunks
+		}
+	}
+	return nil
+}
+
 func (x *CreateDocumentRequest) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
@@ -1207,6 +1280,12 @@ type CreateDocumentRequest_File struct {
 	File string `protobuf:"bytes,7,opt,name=file,proto3,oneof"`
 }
 
+type CreateDocumentRequest_Chunks struct {
+	// Chunks that you made yourself, which are indexed as they are. Up to 4 MiB; upload a larger
+	// list as JSON with the media type application/vnd.granary.chunks+json.
+	Chunks *ChunkList `protobuf:"bytes,120,opt,name=chunks,proto3,oneof"`
+}
+
 func (*CreateDocumentRequest_Text) isCreateDocumentRequest_Source() {}
 
 func (*CreateDocumentRequest_Data) isCreateDocumentRequest_Source() {}
@@ -1216,6 +1295,126 @@ func (*CreateDocumentRequest_Url) isCreateDocumentRequest_Source() {}
 func (*CreateDocumentRequest_UploadToken) isCreateDocumentRequest_Source() {}
 
 func (*CreateDocumentRequest_File) isCreateDocumentRequest_Source() {}
+
+func (*CreateDocumentRequest_Chunks) isCreateDocumentRequest_Source() {}
+
+// The content of a document that is already parsed and chunked.
+type ChunkList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The chunks in reading order.
+	Chunks        []*SourceChunk `protobuf:"bytes,1,rep,name=chunks,proto3" json:"chunks,omitempty"`
+	Title         string         `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChunkList) Reset() {
+	*x = ChunkList{}
+	mi := &file_granary_v1_document_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChunkList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChunkList) ProtoMessage() {}
+
+func (x *ChunkList) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChunkList.ProtoReflect.Descriptor instead.
+func (*ChunkList) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ChunkList) GetChunks() []*SourceChunk {
+	if x != nil {
+		return x.Chunks
+	}
+	return nil
+}
+
+func (x *ChunkList) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+// One chunk of a ChunkList.
+type SourceChunk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The text that is searched and returned. It must not be blank.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// The headings above the chunk, outermost first.
+	Headings []string `protobuf:"bytes,2,rep,name=headings,proto3" json:"headings,omitempty"`
+	// The page that the chunk is on, from 1. 0: none.
+	Page          int32 `protobuf:"varint,3,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SourceChunk) Reset() {
+	*x = SourceChunk{}
+	mi := &file_granary_v1_document_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SourceChunk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SourceChunk) ProtoMessage() {}
+
+func (x *SourceChunk) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SourceChunk.ProtoReflect.Descriptor instead.
+func (*SourceChunk) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SourceChunk) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *SourceChunk) GetHeadings() []string {
+	if x != nil {
+		return x.Headings
+	}
+	return nil
+}
+
+func (x *SourceChunk) GetPage() int32 {
+	if x != nil {
+		return x.Page
+	}
+	return 0
+}
 
 type CreateDocumentResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1230,7 +1429,7 @@ type CreateDocumentResponse struct {
 
 func (x *CreateDocumentResponse) Reset() {
 	*x = CreateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[5]
+	mi := &file_granary_v1_document_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1441,7 @@ func (x *CreateDocumentResponse) String() string {
 func (*CreateDocumentResponse) ProtoMessage() {}
 
 func (x *CreateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[5]
+	mi := &file_granary_v1_document_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1454,7 @@ func (x *CreateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CreateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateDocumentResponse) GetDocument() *Document {
@@ -1295,7 +1494,7 @@ type BatchCreateDocumentsRequest struct {
 
 func (x *BatchCreateDocumentsRequest) Reset() {
 	*x = BatchCreateDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[6]
+	mi := &file_granary_v1_document_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1506,7 @@ func (x *BatchCreateDocumentsRequest) String() string {
 func (*BatchCreateDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchCreateDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[6]
+	mi := &file_granary_v1_document_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1519,7 @@ func (x *BatchCreateDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCreateDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BatchCreateDocumentsRequest) GetParent() string {
@@ -1367,7 +1566,7 @@ type FileDocument struct {
 
 func (x *FileDocument) Reset() {
 	*x = FileDocument{}
-	mi := &file_granary_v1_document_proto_msgTypes[7]
+	mi := &file_granary_v1_document_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1578,7 @@ func (x *FileDocument) String() string {
 func (*FileDocument) ProtoMessage() {}
 
 func (x *FileDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[7]
+	mi := &file_granary_v1_document_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1591,7 @@ func (x *FileDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileDocument.ProtoReflect.Descriptor instead.
 func (*FileDocument) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FileDocument) GetFile() string {
@@ -1434,7 +1633,7 @@ type BatchCreateDocumentsResponse struct {
 
 func (x *BatchCreateDocumentsResponse) Reset() {
 	*x = BatchCreateDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[8]
+	mi := &file_granary_v1_document_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1645,7 @@ func (x *BatchCreateDocumentsResponse) String() string {
 func (*BatchCreateDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchCreateDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[8]
+	mi := &file_granary_v1_document_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1658,7 @@ func (x *BatchCreateDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCreateDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCreateDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BatchCreateDocumentsResponse) GetBatch() string {
@@ -1489,7 +1688,7 @@ type BatchCancelDocumentsRequest struct {
 
 func (x *BatchCancelDocumentsRequest) Reset() {
 	*x = BatchCancelDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[9]
+	mi := &file_granary_v1_document_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1700,7 @@ func (x *BatchCancelDocumentsRequest) String() string {
 func (*BatchCancelDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[9]
+	mi := &file_granary_v1_document_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1713,7 @@ func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BatchCancelDocumentsRequest) GetParent() string {
@@ -1548,7 +1747,7 @@ type BatchCancelDocumentsResponse struct {
 
 func (x *BatchCancelDocumentsResponse) Reset() {
 	*x = BatchCancelDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[10]
+	mi := &file_granary_v1_document_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1759,7 @@ func (x *BatchCancelDocumentsResponse) String() string {
 func (*BatchCancelDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[10]
+	mi := &file_granary_v1_document_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1772,7 @@ func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BatchCancelDocumentsResponse) GetStateCounts() map[string]int64 {
@@ -1596,7 +1795,7 @@ type UploadDocumentRequest struct {
 
 func (x *UploadDocumentRequest) Reset() {
 	*x = UploadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[11]
+	mi := &file_granary_v1_document_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1807,7 @@ func (x *UploadDocumentRequest) String() string {
 func (*UploadDocumentRequest) ProtoMessage() {}
 
 func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[11]
+	mi := &file_granary_v1_document_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1820,7 @@ func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UploadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UploadDocumentRequest) GetPart() isUploadDocumentRequest_Part {
@@ -1679,7 +1878,7 @@ type UploadDocumentResponse struct {
 
 func (x *UploadDocumentResponse) Reset() {
 	*x = UploadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[12]
+	mi := &file_granary_v1_document_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1890,7 @@ func (x *UploadDocumentResponse) String() string {
 func (*UploadDocumentResponse) ProtoMessage() {}
 
 func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[12]
+	mi := &file_granary_v1_document_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1903,7 @@ func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UploadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UploadDocumentResponse) GetDocument() *Document {
@@ -1740,7 +1939,7 @@ type AppendUploadRequest struct {
 
 func (x *AppendUploadRequest) Reset() {
 	*x = AppendUploadRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[13]
+	mi := &file_granary_v1_document_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1951,7 @@ func (x *AppendUploadRequest) String() string {
 func (*AppendUploadRequest) ProtoMessage() {}
 
 func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[13]
+	mi := &file_granary_v1_document_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1964,7 @@ func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadRequest.ProtoReflect.Descriptor instead.
 func (*AppendUploadRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AppendUploadRequest) GetUploadToken() string {
@@ -1793,7 +1992,7 @@ type AppendUploadResponse struct {
 
 func (x *AppendUploadResponse) Reset() {
 	*x = AppendUploadResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[14]
+	mi := &file_granary_v1_document_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +2004,7 @@ func (x *AppendUploadResponse) String() string {
 func (*AppendUploadResponse) ProtoMessage() {}
 
 func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[14]
+	mi := &file_granary_v1_document_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +2017,7 @@ func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadResponse.ProtoReflect.Descriptor instead.
 func (*AppendUploadResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AppendUploadResponse) GetUploadToken() string {
@@ -1845,7 +2044,7 @@ type GetDocumentRequest struct {
 
 func (x *GetDocumentRequest) Reset() {
 	*x = GetDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[15]
+	mi := &file_granary_v1_document_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +2056,7 @@ func (x *GetDocumentRequest) String() string {
 func (*GetDocumentRequest) ProtoMessage() {}
 
 func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[15]
+	mi := &file_granary_v1_document_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +2069,7 @@ func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetDocumentRequest) GetName() string {
@@ -1889,7 +2088,7 @@ type GetDocumentResponse struct {
 
 func (x *GetDocumentResponse) Reset() {
 	*x = GetDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[16]
+	mi := &file_granary_v1_document_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2100,7 @@ func (x *GetDocumentResponse) String() string {
 func (*GetDocumentResponse) ProtoMessage() {}
 
 func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[16]
+	mi := &file_granary_v1_document_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2113,7 @@ func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetDocumentResponse) GetDocument() *Document {
@@ -1956,14 +2155,20 @@ type ListDocumentsRequest struct {
 	// a display name are matched by id.
 	NameContains string `protobuf:"bytes,13,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
 	// Includes state_counts in the response.
-	Count         bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
+	Count bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
+	// Returns only documents that match this filter, as in SearchRequest. It cannot use page.
+	Filter string `protobuf:"bytes,120,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+	// optionally followed by " desc". Documents without a value come last. Cannot be combined with
+	// order or after.
+	OrderBy       string `protobuf:"bytes,121,opt,name=order_by,json=orderBy,proto3" json:"order_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListDocumentsRequest) Reset() {
 	*x = ListDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[17]
+	mi := &file_granary_v1_document_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1975,7 +2180,7 @@ func (x *ListDocumentsRequest) String() string {
 func (*ListDocumentsRequest) ProtoMessage() {}
 
 func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[17]
+	mi := &file_granary_v1_document_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1988,7 +2193,7 @@ func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*ListDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListDocumentsRequest) GetParent() string {
@@ -2089,6 +2294,20 @@ func (x *ListDocumentsRequest) GetCount() bool {
 	return false
 }
 
+func (x *ListDocumentsRequest) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *ListDocumentsRequest) GetOrderBy() string {
+	if x != nil {
+		return x.OrderBy
+	}
+	return ""
+}
+
 type ListDocumentsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Documents []*Document            `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
@@ -2105,7 +2324,7 @@ type ListDocumentsResponse struct {
 
 func (x *ListDocumentsResponse) Reset() {
 	*x = ListDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[18]
+	mi := &file_granary_v1_document_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2336,7 @@ func (x *ListDocumentsResponse) String() string {
 func (*ListDocumentsResponse) ProtoMessage() {}
 
 func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[18]
+	mi := &file_granary_v1_document_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2349,7 @@ func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*ListDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListDocumentsResponse) GetDocuments() []*Document {
@@ -2180,7 +2399,7 @@ type UpdateDocumentRequest struct {
 
 func (x *UpdateDocumentRequest) Reset() {
 	*x = UpdateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[19]
+	mi := &file_granary_v1_document_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2411,7 @@ func (x *UpdateDocumentRequest) String() string {
 func (*UpdateDocumentRequest) ProtoMessage() {}
 
 func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[19]
+	mi := &file_granary_v1_document_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2424,7 @@ func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UpdateDocumentRequest) GetDocument() *Document {
@@ -2245,7 +2464,7 @@ type UpdateDocumentResponse struct {
 
 func (x *UpdateDocumentResponse) Reset() {
 	*x = UpdateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[20]
+	mi := &file_granary_v1_document_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2476,7 @@ func (x *UpdateDocumentResponse) String() string {
 func (*UpdateDocumentResponse) ProtoMessage() {}
 
 func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[20]
+	mi := &file_granary_v1_document_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2489,7 @@ func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UpdateDocumentResponse) GetDocument() *Document {
@@ -2291,7 +2510,7 @@ type DeleteDocumentRequest struct {
 
 func (x *DeleteDocumentRequest) Reset() {
 	*x = DeleteDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2522,7 @@ func (x *DeleteDocumentRequest) String() string {
 func (*DeleteDocumentRequest) ProtoMessage() {}
 
 func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2535,7 @@ func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteDocumentRequest) GetName() string {
@@ -2347,7 +2566,7 @@ type BatchDeleteDocumentsRequest struct {
 
 func (x *BatchDeleteDocumentsRequest) Reset() {
 	*x = BatchDeleteDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2578,7 @@ func (x *BatchDeleteDocumentsRequest) String() string {
 func (*BatchDeleteDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2591,7 @@ func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BatchDeleteDocumentsRequest) GetParent() string {
@@ -2406,7 +2625,7 @@ type BatchDeleteDocumentsResponse struct {
 
 func (x *BatchDeleteDocumentsResponse) Reset() {
 	*x = BatchDeleteDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2637,7 @@ func (x *BatchDeleteDocumentsResponse) String() string {
 func (*BatchDeleteDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2650,7 @@ func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
@@ -2447,6 +2666,8 @@ type DocumentFilter struct {
 	// This field and name_contains work as in ListDocumentsRequest.
 	States       []DocumentState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=granary.v1.DocumentState" json:"states,omitempty"`
 	NameContains string          `protobuf:"bytes,2,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
+	// A filter expression, as in ListDocumentsRequest.filter.
+	Expression string `protobuf:"bytes,120,opt,name=expression,proto3" json:"expression,omitempty"`
 	// If set, matches only documents that existed at this revision, such as the revision of a list
 	// that a user reviewed.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -2458,7 +2679,7 @@ type DocumentFilter struct {
 
 func (x *DocumentFilter) Reset() {
 	*x = DocumentFilter{}
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2470,7 +2691,7 @@ func (x *DocumentFilter) String() string {
 func (*DocumentFilter) ProtoMessage() {}
 
 func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2483,7 +2704,7 @@ func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
 func (*DocumentFilter) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DocumentFilter) GetStates() []DocumentState {
@@ -2496,6 +2717,13 @@ func (x *DocumentFilter) GetStates() []DocumentState {
 func (x *DocumentFilter) GetNameContains() string {
 	if x != nil {
 		return x.NameContains
+	}
+	return ""
+}
+
+func (x *DocumentFilter) GetExpression() string {
+	if x != nil {
+		return x.Expression
 	}
 	return ""
 }
@@ -2539,7 +2767,7 @@ type BatchChangeDocumentsRequest struct {
 
 func (x *BatchChangeDocumentsRequest) Reset() {
 	*x = BatchChangeDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2551,7 +2779,7 @@ func (x *BatchChangeDocumentsRequest) String() string {
 func (*BatchChangeDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2564,7 +2792,7 @@ func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BatchChangeDocumentsRequest) GetParent() string {
@@ -2636,7 +2864,7 @@ type BatchChangeDocumentsResponse struct {
 
 func (x *BatchChangeDocumentsResponse) Reset() {
 	*x = BatchChangeDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2648,7 +2876,7 @@ func (x *BatchChangeDocumentsResponse) String() string {
 func (*BatchChangeDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2661,7 +2889,7 @@ func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BatchChangeDocumentsResponse) GetChangedCount() int32 {
@@ -2696,7 +2924,7 @@ type CancelDocumentRequest struct {
 
 func (x *CancelDocumentRequest) Reset() {
 	*x = CancelDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2936,7 @@ func (x *CancelDocumentRequest) String() string {
 func (*CancelDocumentRequest) ProtoMessage() {}
 
 func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2949,7 @@ func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CancelDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CancelDocumentRequest) GetName() string {
@@ -2747,7 +2975,7 @@ type CancelDocumentResponse struct {
 
 func (x *CancelDocumentResponse) Reset() {
 	*x = CancelDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2759,7 +2987,7 @@ func (x *CancelDocumentResponse) String() string {
 func (*CancelDocumentResponse) ProtoMessage() {}
 
 func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2772,7 +3000,7 @@ func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CancelDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CancelDocumentResponse) GetDocument() *Document {
@@ -2795,7 +3023,7 @@ type ReprocessDocumentRequest struct {
 
 func (x *ReprocessDocumentRequest) Reset() {
 	*x = ReprocessDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +3035,7 @@ func (x *ReprocessDocumentRequest) String() string {
 func (*ReprocessDocumentRequest) ProtoMessage() {}
 
 func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +3048,7 @@ func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentRequest.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReprocessDocumentRequest) GetName() string {
@@ -2853,7 +3081,7 @@ type ReprocessDocumentResponse struct {
 
 func (x *ReprocessDocumentResponse) Reset() {
 	*x = ReprocessDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3093,7 @@ func (x *ReprocessDocumentResponse) String() string {
 func (*ReprocessDocumentResponse) ProtoMessage() {}
 
 func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3106,7 @@ func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentResponse.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReprocessDocumentResponse) GetDocument() *Document {
@@ -2910,7 +3138,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3150,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3163,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Chunk) GetOrdinal() int32 {
@@ -3016,7 +3244,7 @@ type ListChunksRequest struct {
 
 func (x *ListChunksRequest) Reset() {
 	*x = ListChunksRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3256,7 @@ func (x *ListChunksRequest) String() string {
 func (*ListChunksRequest) ProtoMessage() {}
 
 func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3269,7 @@ func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksRequest.ProtoReflect.Descriptor instead.
 func (*ListChunksRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListChunksRequest) GetParent() string {
@@ -3139,7 +3367,7 @@ type ListChunksResponse struct {
 
 func (x *ListChunksResponse) Reset() {
 	*x = ListChunksResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3151,7 +3379,7 @@ func (x *ListChunksResponse) String() string {
 func (*ListChunksResponse) ProtoMessage() {}
 
 func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3164,7 +3392,7 @@ func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksResponse.ProtoReflect.Descriptor instead.
 func (*ListChunksResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListChunksResponse) GetChunks() []*Chunk {
@@ -3213,7 +3441,7 @@ type GetDocumentTextRequest struct {
 
 func (x *GetDocumentTextRequest) Reset() {
 	*x = GetDocumentTextRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3453,7 @@ func (x *GetDocumentTextRequest) String() string {
 func (*GetDocumentTextRequest) ProtoMessage() {}
 
 func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3466,7 @@ func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetDocumentTextRequest) GetName() string {
@@ -3295,7 +3523,7 @@ type GetDocumentTextResponse struct {
 
 func (x *GetDocumentTextResponse) Reset() {
 	*x = GetDocumentTextResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3307,7 +3535,7 @@ func (x *GetDocumentTextResponse) String() string {
 func (*GetDocumentTextResponse) ProtoMessage() {}
 
 func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3320,7 +3548,7 @@ func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetDocumentTextResponse) GetText() string {
@@ -3377,7 +3605,7 @@ type DownloadDocumentRequest struct {
 
 func (x *DownloadDocumentRequest) Reset() {
 	*x = DownloadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3617,7 @@ func (x *DownloadDocumentRequest) String() string {
 func (*DownloadDocumentRequest) ProtoMessage() {}
 
 func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3630,7 @@ func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DownloadDocumentRequest) GetName() string {
@@ -3434,7 +3662,7 @@ type DownloadDocumentResponse struct {
 
 func (x *DownloadDocumentResponse) Reset() {
 	*x = DownloadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3446,7 +3674,7 @@ func (x *DownloadDocumentResponse) String() string {
 func (*DownloadDocumentResponse) ProtoMessage() {}
 
 func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3459,7 +3687,7 @@ func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DownloadDocumentResponse) GetData() []byte {
@@ -3495,14 +3723,17 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xca\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xfa\x01\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
 	"\aboolean\x18\x03 \x01(\bH\x00R\aboolean\x120\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04time\x12\x18\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04time\x12.\n" +
+	"\x04list\x18x \x01(\v2\x18.granary.v1.MetadataListH\x00R\x04list\x12\x18\n" +
 	"\adecimal\x18\x05 \x01(\tR\adecimalB\x0e\n" +
-	"\x05value\x12\x05\xbaH\x02\b\x01\"\xb0\x01\n" +
+	"\x05value\x12\x05\xbaH\x02\b\x01\"A\n" +
+	"\fMetadataList\x121\n" +
+	"\x06values\x18\x01 \x03(\v2\x19.granary.v1.MetadataValueR\x06values\"\xb0\x01\n" +
 	"\rDocumentError\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
@@ -3591,7 +3822,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01B\f\n" +
 	"\n" +
-	"expiration\"\xf0\x02\n" +
+	"expiration\"\xa1\x03\n" +
 	"\x15CreateDocumentRequest\x124\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecB\x06\xbaH\x03\xc8\x01\x01R\x04spec\x12 \n" +
 	"\x04text\x18\x02 \x01(\tB\n" +
@@ -3601,9 +3832,19 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x03url\x18\x04 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80 H\x00R\x03url\x120\n" +
 	"\fupload_token\x18\x05 \x01(\tB\v\xbaH\br\x06\x10\x01\x18\x80\x80\x04H\x00R\vuploadToken\x12U\n" +
-	"\x04file\x18\a \x01(\tB?\xbaH<r:\x10\x01\x18\x86\x0123^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$H\x00R\x04file\x12#\n" +
+	"\x04file\x18\a \x01(\tB?\xbaH<r:\x10\x01\x18\x86\x0123^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$H\x00R\x04file\x12/\n" +
+	"\x06chunks\x18x \x01(\v2\x15.granary.v1.ChunkListH\x00R\x06chunks\x12#\n" +
 	"\rvalidate_only\x18\x06 \x01(\bR\fvalidateOnlyB\x0f\n" +
-	"\x06source\x12\x05\xbaH\x02\b\x01\"\x82\x01\n" +
+	"\x06source\x12\x05\xbaH\x02\b\x01\"f\n" +
+	"\tChunkList\x129\n" +
+	"\x06chunks\x18\x01 \x03(\v2\x17.granary.v1.SourceChunkB\b\xbaH\x05\x92\x01\x02\b\x01R\x06chunks\x12\x1e\n" +
+	"\x05title\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\bR\x05title\"}\n" +
+	"\vSourceChunk\x12!\n" +
+	"\x04text\x18\x01 \x01(\tB\r\xbaH\n" +
+	"r\b(\x80\x80\x012\x02\\SR\x04text\x12+\n" +
+	"\bheadings\x18\x02 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10\x06\"\x05r\x03(\x80\x04R\bheadings\x12\x1e\n" +
+	"\x04page\x18\x03 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\x88'(\x00R\x04page\"\x82\x01\n" +
 	"\x16CreateDocumentResponse\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
@@ -3660,7 +3901,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x12GetDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x96\x05\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xdd\x05\n" +
 	"\x14ListDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -3678,7 +3919,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05after\x18\v \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05after\x12\x1b\n" +
 	"\x04skip\x18\f \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\x04skip\x12-\n" +
 	"\rname_contains\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12\x14\n" +
-	"\x05count\x18\x0e \x01(\bR\x05count\"\xa6\x02\n" +
+	"\x05count\x18\x0e \x01(\bR\x05count\x12 \n" +
+	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
+	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\xa6\x02\n" +
 	"\x15ListDocumentsResponse\x122\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x14.granary.v1.DocumentR\tdocuments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
@@ -3706,10 +3949,13 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x1cBatchDeleteDocumentsResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x03(\tR\amissing\"\xc5\x02\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\"\xef\x02\n" +
 	"\x0eDocumentFilter\x12D\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x19.granary.v1.DocumentStateB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\a\x82\x01\x04\x10\x01 \x00R\x06states\x12-\n" +
-	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12#\n" +
+	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12(\n" +
+	"\n" +
+	"expression\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\n" +
+	"expression\x12#\n" +
 	"\brevision\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\x12\x98\x01\n" +
 	"\fexcept_names\x18\x04 \x03(\tBu\xbaHr\x92\x01o\x10\xe8\a\"jrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\vexceptNames\"\xd7\x05\n" +
 	"\x1bBatchChangeDocumentsRequest\x12T\n" +
@@ -3860,159 +4106,166 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                   // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
 	(DocumentAction)(0),                  // 2: granary.v1.DocumentAction
 	(TextFormat)(0),                      // 3: granary.v1.TextFormat
 	(*MetadataValue)(nil),                // 4: granary.v1.MetadataValue
-	(*DocumentError)(nil),                // 5: granary.v1.DocumentError
-	(*Document)(nil),                     // 6: granary.v1.Document
-	(*DocumentSpec)(nil),                 // 7: granary.v1.DocumentSpec
-	(*CreateDocumentRequest)(nil),        // 8: granary.v1.CreateDocumentRequest
-	(*CreateDocumentResponse)(nil),       // 9: granary.v1.CreateDocumentResponse
-	(*BatchCreateDocumentsRequest)(nil),  // 10: granary.v1.BatchCreateDocumentsRequest
-	(*FileDocument)(nil),                 // 11: granary.v1.FileDocument
-	(*BatchCreateDocumentsResponse)(nil), // 12: granary.v1.BatchCreateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),  // 13: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil), // 14: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),        // 15: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),       // 16: granary.v1.UploadDocumentResponse
-	(*AppendUploadRequest)(nil),          // 17: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),         // 18: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),           // 19: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),          // 20: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),         // 21: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),        // 22: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),        // 23: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),       // 24: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),        // 25: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),  // 26: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil), // 27: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),               // 28: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),  // 29: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil), // 30: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),        // 31: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),       // 32: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),     // 33: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),    // 34: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                        // 35: granary.v1.Chunk
-	(*ListChunksRequest)(nil),            // 36: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),           // 37: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),       // 38: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),      // 39: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),      // 40: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),     // 41: granary.v1.DownloadDocumentResponse
-	nil,                                  // 42: granary.v1.Document.MetadataEntry
-	nil,                                  // 43: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 44: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 45: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 46: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 47: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 48: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 49: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 50: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                  // 51: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),        // 52: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 53: granary.v1.ChunkingConfig
-	(*AccessRule)(nil),                   // 54: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),          // 55: google.protobuf.Duration
-	(ListOrder)(0),                       // 56: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),        // 57: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                // 58: google.protobuf.Empty
+	(*MetadataList)(nil),                 // 5: granary.v1.MetadataList
+	(*DocumentError)(nil),                // 6: granary.v1.DocumentError
+	(*Document)(nil),                     // 7: granary.v1.Document
+	(*DocumentSpec)(nil),                 // 8: granary.v1.DocumentSpec
+	(*CreateDocumentRequest)(nil),        // 9: granary.v1.CreateDocumentRequest
+	(*ChunkList)(nil),                    // 10: granary.v1.ChunkList
+	(*SourceChunk)(nil),                  // 11: granary.v1.SourceChunk
+	(*CreateDocumentResponse)(nil),       // 12: granary.v1.CreateDocumentResponse
+	(*BatchCreateDocumentsRequest)(nil),  // 13: granary.v1.BatchCreateDocumentsRequest
+	(*FileDocument)(nil),                 // 14: granary.v1.FileDocument
+	(*BatchCreateDocumentsResponse)(nil), // 15: granary.v1.BatchCreateDocumentsResponse
+	(*BatchCancelDocumentsRequest)(nil),  // 16: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil), // 17: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),        // 18: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),       // 19: granary.v1.UploadDocumentResponse
+	(*AppendUploadRequest)(nil),          // 20: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),         // 21: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),           // 22: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),          // 23: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),         // 24: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),        // 25: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),        // 26: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),       // 27: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),        // 28: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),  // 29: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil), // 30: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),               // 31: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),  // 32: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil), // 33: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),        // 34: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),       // 35: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),     // 36: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),    // 37: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                        // 38: granary.v1.Chunk
+	(*ListChunksRequest)(nil),            // 39: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),           // 40: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),       // 41: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),      // 42: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),      // 43: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),     // 44: granary.v1.DownloadDocumentResponse
+	nil,                                  // 45: granary.v1.Document.MetadataEntry
+	nil,                                  // 46: granary.v1.Document.TypedMetadataEntry
+	nil,                                  // 47: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                  // 48: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                  // 49: granary.v1.FileDocument.MetadataEntry
+	nil,                                  // 50: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                  // 51: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                  // 52: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                  // 53: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                  // 54: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),        // 55: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),               // 56: granary.v1.ChunkingConfig
+	(*AccessRule)(nil),                   // 57: granary.v1.AccessRule
+	(*durationpb.Duration)(nil),          // 58: google.protobuf.Duration
+	(ListOrder)(0),                       // 59: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),        // 60: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                // 61: google.protobuf.Empty
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	52, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	52, // 1: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
-	0,  // 2: granary.v1.Document.state:type_name -> granary.v1.DocumentState
-	5,  // 3: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	42, // 4: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	52, // 5: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	52, // 6: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	52, // 7: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	52, // 8: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	43, // 9: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	53, // 10: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	54, // 11: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	52, // 12: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	44, // 13: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
-	1,  // 14: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	53, // 15: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	52, // 16: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	55, // 17: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	45, // 18: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	54, // 19: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	52, // 20: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	7,  // 21: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	6,  // 22: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	11, // 23: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	46, // 24: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	47, // 25: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	53, // 26: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	48, // 27: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	49, // 28: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	7,  // 29: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	6,  // 30: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	6,  // 31: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 32: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	56, // 33: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	6,  // 34: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	50, // 35: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	6,  // 36: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	57, // 37: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	6,  // 38: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 39: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	28, // 40: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	2,  // 41: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	51, // 42: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	6,  // 43: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	53, // 44: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	6,  // 45: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	35, // 46: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	3,  // 47: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	3,  // 48: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	4,  // 49: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	4,  // 50: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	4,  // 51: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	4,  // 52: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	8,  // 53: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	10, // 54: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	15, // 55: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	17, // 56: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	19, // 57: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	21, // 58: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	23, // 59: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	25, // 60: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	26, // 61: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	29, // 62: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	31, // 63: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	13, // 64: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	33, // 65: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	36, // 66: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	38, // 67: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	40, // 68: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	9,  // 69: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	12, // 70: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	16, // 71: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	18, // 72: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	20, // 73: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	22, // 74: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	24, // 75: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	58, // 76: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	27, // 77: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	30, // 78: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	32, // 79: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	14, // 80: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	34, // 81: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	37, // 82: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	39, // 83: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	41, // 84: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	69, // [69:85] is the sub-list for method output_type
-	53, // [53:69] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	55, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	5,  // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
+	4,  // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
+	55, // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	0,  // 4: granary.v1.Document.state:type_name -> granary.v1.DocumentState
+	6,  // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
+	45, // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	55, // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	55, // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	55, // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	55, // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	46, // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	56, // 12: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	57, // 13: granary.v1.Document.access:type_name -> granary.v1.AccessRule
+	55, // 14: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	47, // 15: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	1,  // 16: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
+	56, // 17: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	55, // 18: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	58, // 19: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	48, // 20: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	57, // 21: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	55, // 22: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	8,  // 23: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	10, // 24: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
+	11, // 25: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
+	7,  // 26: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	14, // 27: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	49, // 28: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	50, // 29: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	56, // 30: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	51, // 31: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	52, // 32: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	8,  // 33: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	7,  // 34: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	7,  // 35: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 36: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	59, // 37: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	7,  // 38: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	53, // 39: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	7,  // 40: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	60, // 41: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	7,  // 42: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 43: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	31, // 44: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	2,  // 45: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	54, // 46: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	7,  // 47: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	56, // 48: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	7,  // 49: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	38, // 50: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	3,  // 51: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	3,  // 52: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	4,  // 53: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	4,  // 54: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	4,  // 55: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	4,  // 56: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	9,  // 57: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	13, // 58: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	18, // 59: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	20, // 60: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	22, // 61: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	24, // 62: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	26, // 63: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	28, // 64: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	29, // 65: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	32, // 66: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	34, // 67: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	16, // 68: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	36, // 69: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	39, // 70: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	41, // 71: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	43, // 72: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	12, // 73: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	15, // 74: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	19, // 75: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	21, // 76: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	23, // 77: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	25, // 78: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	27, // 79: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	61, // 80: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	30, // 81: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	33, // 82: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	35, // 83: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	17, // 84: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	37, // 85: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	40, // 86: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	42, // 87: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	44, // 88: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	73, // [73:89] is the sub-list for method output_type
+	57, // [57:73] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -4029,23 +4282,25 @@ func file_granary_v1_document_proto_init() {
 		(*MetadataValue_Number)(nil),
 		(*MetadataValue_Boolean)(nil),
 		(*MetadataValue_Time)(nil),
+		(*MetadataValue_List)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[3].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[4].OneofWrappers = []any{
 		(*DocumentSpec_ExpireTime)(nil),
 		(*DocumentSpec_Ttl)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[4].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[5].OneofWrappers = []any{
 		(*CreateDocumentRequest_Text)(nil),
 		(*CreateDocumentRequest_Data)(nil),
 		(*CreateDocumentRequest_Url)(nil),
 		(*CreateDocumentRequest_UploadToken)(nil),
 		(*CreateDocumentRequest_File)(nil),
+		(*CreateDocumentRequest_Chunks)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[11].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[14].OneofWrappers = []any{
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[32].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[35].OneofWrappers = []any{
 		(*ListChunksRequest_FromOrdinal)(nil),
 		(*ListChunksRequest_FromOffset)(nil),
 		(*ListChunksRequest_FromPage)(nil),
@@ -4056,7 +4311,7 @@ func file_granary_v1_document_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   48,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

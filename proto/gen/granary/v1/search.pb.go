@@ -1714,7 +1714,7 @@ var File_granary_v1_search_proto protoreflect.FileDescriptor
 const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/search.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf1\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"\xf1\x03\n" +
 	"\bFeedback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\x06rating\x18\x02 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\x06rating\x126\n" +
@@ -1887,10 +1887,13 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x19FEEDBACK_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13FEEDBACK_KIND_RIGHT\x10\x01\x12\x17\n" +
 	"\x13FEEDBACK_KIND_WRONG\x10\x02\x12\x19\n" +
-	"\x15FEEDBACK_KIND_MISSING\x10\x032\xfd\x02\n" +
+	"\x15FEEDBACK_KIND_MISSING\x10\x032\xac\x04\n" +
 	"\rSearchService\x12N\n" +
 	"\x06Search\x12\x19.granary.v1.SearchRequest\x1a\x1a.granary.v1.SearchResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12Z\n" +
-	"\rExplainSearch\x12\x19.granary.v1.SearchRequest\x1a!.granary.v1.ExplainSearchResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12`\n" +
+	"\rExplainSearch\x12\x19.granary.v1.SearchRequest\x1a!.granary.v1.ExplainSearchResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12Q\n" +
+	"\aSuggest\x12\x1a.granary.v1.SuggestRequest\x1a\x1b.granary.v1.SuggestResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12Z\n" +
+	"\n" +
+	"ListFacets\x12\x1d.granary.v1.ListFacetsRequest\x1a\x1e.granary.v1.ListFacetsResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12`\n" +
 	"\fGiveFeedback\x12\x1f.granary.v1.GiveFeedbackRequest\x1a .granary.v1.GiveFeedbackResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x02\x12^\n" +
 	"\fListFeedback\x12\x1f.granary.v1.ListFeedbackRequest\x1a .granary.v1.ListFeedbackResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
@@ -1936,6 +1939,10 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*Chunk)(nil),                 // 24: granary.v1.Chunk
 	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
 	(*MetadataValue)(nil),         // 26: granary.v1.MetadataValue
+	(*SuggestRequest)(nil),        // 27: granary.v1.SuggestRequest
+	(*ListFacetsRequest)(nil),     // 28: granary.v1.ListFacetsRequest
+	(*SuggestResponse)(nil),       // 29: granary.v1.SuggestResponse
+	(*ListFacetsResponse)(nil),    // 30: granary.v1.ListFacetsResponse
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
@@ -1967,14 +1974,18 @@ var file_granary_v1_search_proto_depIdxs = []int32{
 	26, // 26: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
 	6,  // 27: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
 	6,  // 28: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	2,  // 29: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 30: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	9,  // 31: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	11, // 32: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	3,  // 33: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 34: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	31, // [31:35] is the sub-list for method output_type
-	27, // [27:31] is the sub-list for method input_type
+	27, // 29: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	28, // 30: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	2,  // 31: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 32: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	9,  // 33: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	11, // 34: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	29, // 35: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	30, // 36: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	3,  // 37: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 38: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	33, // [33:39] is the sub-list for method output_type
+	27, // [27:33] is the sub-list for method input_type
 	27, // [27:27] is the sub-list for extension type_name
 	27, // [27:27] is the sub-list for extension extendee
 	0,  // [0:27] is the sub-list for field type_name
@@ -1986,6 +1997,7 @@ func file_granary_v1_search_proto_init() {
 		return
 	}
 	file_granary_v1_access_rule_proto_init()
+	file_granary_v1_browse_proto_init()
 	file_granary_v1_config_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()

@@ -581,6 +581,19 @@ class SearchService:
         """
         return await self._connection.call("granary.v1.SearchService/ExplainSearch", request, v1.ExplainSearchResponse, timeout)
 
+    async def suggest(self, request: v1.SuggestRequest, *, timeout: float | None = None) -> v1.SuggestResponse:
+        """Completes what a user is typing (autocomplete) from the titles, names and headings of
+        searchable documents. It embeds nothing and is not counted in analytics. Errors: NOT_FOUND
+        (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID).
+        """
+        return await self._connection.call("granary.v1.SearchService/Suggest", request, v1.SuggestResponse, timeout)
+
+    async def list_facets(self, request: v1.ListFacetsRequest, *, timeout: float | None = None) -> v1.ListFacetsResponse:
+        """Counts searchable documents by media type, language and metadata value. Without fields, it
+        lists the keys and values that exist. Errors: those of Suggest.
+        """
+        return await self._connection.call("granary.v1.SearchService/ListFacets", request, v1.ListFacetsResponse, timeout)
+
     async def give_feedback(self, request: v1.GiveFeedbackRequest, *, timeout: float | None = None) -> v1.GiveFeedbackResponse:
         """Records relevance feedback on a search or a document. Errors: NOT_FOUND
         (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a

@@ -3,10 +3,11 @@
 
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
 from .access_rule import AccessRule, AllowList, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
+from .browse import SuggestionKind, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, ChunkingConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig
 from .order import ListOrder
-from .document import DocumentState, OnDuplicate, DocumentAction, TextFormat, MetadataValue, DocumentError, Document, DocumentSpec, CreateDocumentRequest, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
+from .document import DocumentState, OnDuplicate, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDraftResponse, GetDraftRequest, GetDraftResponse, ListDraftsRequest, ListDraftsResponse, AddDraftSourceRequest, AddDraftSourceResponse, RemoveDraftSourceRequest, PreviewDraftRequest, PreviewDraftResponse, EstimateDraftRequest, EstimateDraftResponse, CommitDraftRequest, CommitDraftResponse, CommittedSource, DeleteDraftRequest
 from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
@@ -71,6 +72,14 @@ __all__ = [
     "DeleteAccessRuleRequest",
     "ExplainAccessRequest",
     "ExplainAccessResponse",
+    "SuggestionKind",
+    "SuggestRequest",
+    "SuggestResponse",
+    "Suggestion",
+    "ListFacetsRequest",
+    "ListFacetsResponse",
+    "Facet",
+    "FacetValue",
     "CheckKnowledgeBaseRequest",
     "CheckKnowledgeBaseResponse",
     "SearchMode",
@@ -87,10 +96,13 @@ __all__ = [
     "DocumentAction",
     "TextFormat",
     "MetadataValue",
+    "MetadataList",
     "DocumentError",
     "Document",
     "DocumentSpec",
     "CreateDocumentRequest",
+    "ChunkList",
+    "SourceChunk",
     "CreateDocumentResponse",
     "BatchCreateDocumentsRequest",
     "FileDocument",

@@ -84,10 +84,20 @@ class MetadataValue(Message):
     number: float | None = None
     boolean: bool | None = None
     time: datetime.datetime | None = None
+    list: MetadataList | None = None
     # The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
     # number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
     # number for integers from 2^53 on, which a double cannot tell apart.
     decimal: str = ""
+
+
+class MetadataList(Message):
+    """A list in metadata, such as tags. Its text form is a JSON array, which may have at most 1,024
+    characters.
+    """
+
+    # At most 100 strings, numbers and booleans.
+    values: list[MetadataValue] = []
 
 
 class DocumentError(Message):
@@ -237,8 +247,30 @@ class CreateDocumentRequest(Message):
     # may repeat. It also takes the file's name, media type and expiry unless the spec sets them.
     # Deleting the file deletes the document; deleting the document keeps the file.
     file: str | None = None
+    # Chunks that you made yourself, which are indexed as they are. Up to 4 MiB; upload a larger
+    # list as JSON with the media type application/vnd.granary.chunks+json.
+    chunks: ChunkList | None = None
     # Dry run: validates the request without changing anything.
     validate_only: bool = False
+
+
+class ChunkList(Message):
+    """The content of a document that is already parsed and chunked."""
+
+    # The chunks in reading order.
+    chunks: list[SourceChunk] = []
+    title: str = ""
+
+
+class SourceChunk(Message):
+    """One chunk of a ChunkList."""
+
+    # The text that is searched and returned. It must not be blank.
+    text: str = ""
+    # The headings above the chunk, outermost first.
+    headings: list[str] = []
+    # The page that the chunk is on, from 1. 0: none.
+    page: int = 0
 
 
 class CreateDocumentResponse(Message):
@@ -383,6 +415,12 @@ class ListDocumentsRequest(Message):
     name_contains: str = ""
     # Includes state_counts in the response.
     count: bool = False
+    # Returns only documents that match this filter, as in SearchRequest. It cannot use page.
+    filter: str = ""
+    # Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+    # optionally followed by " desc". Documents without a value come last. Cannot be combined with
+    # order or after.
+    order_by: str = ""
 
 
 class ListDocumentsResponse(Message):
@@ -452,6 +490,8 @@ class DocumentFilter(Message):
     # This field and name_contains work as in ListDocumentsRequest.
     states: list[DocumentState] = []
     name_contains: str = ""
+    # A filter expression, as in ListDocumentsRequest.filter.
+    expression: str = ""
     # If set, matches only documents that existed at this revision, such as the revision of a list
     # that a user reviewed.
     revision: int = 0

@@ -2166,6 +2166,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_FindSource
 	//	*KnowledgeBaseCall_ListDocumentEvents
 	//	*KnowledgeBaseCall_Search
+	//	*KnowledgeBaseCall_Suggest
+	//	*KnowledgeBaseCall_ListFacets
 	//	*KnowledgeBaseCall_SetAccessRule
 	//	*KnowledgeBaseCall_GetAccessRule
 	//	*KnowledgeBaseCall_ListAccessRules
@@ -2425,6 +2427,24 @@ func (x *KnowledgeBaseCall) GetSearch() *v1.SearchRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_Search); ok {
 			return x.Search
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSuggest() *v1.SuggestRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_Suggest); ok {
+			return x.Suggest
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListFacets() *ListFacets {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListFacets); ok {
+			return x.ListFacets
 		}
 	}
 	return nil
@@ -3025,6 +3045,14 @@ type KnowledgeBaseCall_Search struct {
 	Search *v1.SearchRequest `protobuf:"bytes,14,opt,name=search,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_Suggest struct {
+	Suggest *v1.SuggestRequest `protobuf:"bytes,236,opt,name=suggest,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListFacets struct {
+	ListFacets *ListFacets `protobuf:"bytes,237,opt,name=list_facets,json=listFacets,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_SetAccessRule struct {
 	SetAccessRule *v1.SetAccessRuleRequest `protobuf:"bytes,230,opt,name=set_access_rule,json=setAccessRule,proto3,oneof"`
 }
@@ -3291,6 +3319,10 @@ func (*KnowledgeBaseCall_ListDocumentEvents) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_Search) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_Suggest) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListFacets) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_SetAccessRule) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_GetAccessRule) isKnowledgeBaseCall_Operation() {}
@@ -3409,6 +3441,60 @@ func (*KnowledgeBaseCall_ListRevisions) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_Restore) isKnowledgeBaseCall_Operation() {}
 
+// Counts documents by the values of fields.
+type ListFacets struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Request *v1.ListFacetsRequest  `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	// If the request has a query: the documents that the search found.
+	DocumentIds   []string `protobuf:"bytes,2,rep,name=document_ids,json=documentIds,proto3" json:"document_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFacets) Reset() {
+	*x = ListFacets{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFacets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFacets) ProtoMessage() {}
+
+func (x *ListFacets) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
+func (*ListFacets) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *ListFacets) GetDocumentIds() []string {
+	if x != nil {
+		return x.DocumentIds
+	}
+	return nil
+}
+
 // Where the bytes of a document's version are.
 type FoundSource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3421,7 +3507,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3519,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3532,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -3487,7 +3573,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3499,7 +3585,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3512,7 +3598,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -3555,7 +3641,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3567,7 +3653,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3580,7 +3666,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -3617,7 +3703,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3629,7 +3715,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3642,7 +3728,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -3684,7 +3770,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3782,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3795,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Use) GetUid() string {
@@ -3809,6 +3895,8 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Source
 	//	*KnowledgeBaseReply_DocumentEvents
 	//	*KnowledgeBaseReply_Search
+	//	*KnowledgeBaseReply_Suggestions
+	//	*KnowledgeBaseReply_Facets
 	//	*KnowledgeBaseReply_AccessRule
 	//	*KnowledgeBaseReply_AccessRules
 	//	*KnowledgeBaseReply_AccessExplanation
@@ -3853,7 +3941,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +3953,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +3966,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -3994,6 +4082,24 @@ func (x *KnowledgeBaseReply) GetSearch() *v1.SearchResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Search); ok {
 			return x.Search
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetSuggestions() *v1.SuggestResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Suggestions); ok {
+			return x.Suggestions
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetFacets() *v1.ListFacetsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Facets); ok {
+			return x.Facets
 		}
 	}
 	return nil
@@ -4365,6 +4471,14 @@ type KnowledgeBaseReply_Search struct {
 	Search *v1.SearchResponse `protobuf:"bytes,9,opt,name=search,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Suggestions struct {
+	Suggestions *v1.SuggestResponse `protobuf:"bytes,236,opt,name=suggestions,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Facets struct {
+	Facets *v1.ListFacetsResponse `protobuf:"bytes,237,opt,name=facets,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_AccessRule struct {
 	AccessRule *v1.AccessRule `protobuf:"bytes,230,opt,name=access_rule,json=accessRule,proto3,oneof"`
 }
@@ -4525,6 +4639,10 @@ func (*KnowledgeBaseReply_DocumentEvents) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Search) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_Suggestions) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Facets) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_AccessRule) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_AccessRules) isKnowledgeBaseReply_Result() {}
@@ -4613,7 +4731,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4743,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4756,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -4694,7 +4812,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4706,7 +4824,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4719,7 +4837,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -4751,7 +4869,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +4881,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +4894,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -4812,7 +4930,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4824,7 +4942,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4837,7 +4955,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -4871,7 +4989,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5001,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5014,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -4924,7 +5042,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5054,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5067,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -4980,7 +5098,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4992,7 +5110,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5005,7 +5123,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -5050,7 +5168,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5180,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5193,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -5146,7 +5264,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5158,7 +5276,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5171,7 +5289,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -5228,7 +5346,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5240,7 +5358,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5253,7 +5371,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -5289,7 +5407,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5301,7 +5419,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5314,7 +5432,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -5348,7 +5466,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5478,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5491,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -5394,7 +5512,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5406,7 +5524,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5419,7 +5537,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -5454,7 +5572,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5466,7 +5584,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5479,7 +5597,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -5502,7 +5620,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5514,7 +5632,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5527,7 +5645,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -5575,7 +5693,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5587,7 +5705,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5600,7 +5718,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -5648,7 +5766,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5660,7 +5778,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5673,7 +5791,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -5776,7 +5894,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5788,7 +5906,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5801,7 +5919,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -5933,7 +6051,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6063,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6076,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -6804,7 +6922,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6816,7 +6934,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6829,7 +6947,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -6867,7 +6985,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6879,7 +6997,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6892,7 +7010,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -6947,7 +7065,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6959,7 +7077,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6972,7 +7090,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -7038,7 +7156,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7168,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7181,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -7103,7 +7221,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7115,7 +7233,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7128,7 +7246,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -7162,7 +7280,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7174,7 +7292,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7187,7 +7305,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -7206,7 +7324,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7218,7 +7336,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7231,7 +7349,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -7255,7 +7373,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7267,7 +7385,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7280,7 +7398,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -7311,7 +7429,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7323,7 +7441,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7454,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -7380,7 +7498,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7392,7 +7510,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7405,7 +7523,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -7440,7 +7558,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7452,7 +7570,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7465,7 +7583,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -7518,7 +7636,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7530,7 +7648,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7543,7 +7661,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -7618,7 +7736,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7630,7 +7748,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7643,7 +7761,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -8061,7 +8179,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8073,7 +8191,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8086,7 +8204,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -8123,7 +8241,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8135,7 +8253,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8148,7 +8266,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -8209,7 +8327,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8221,7 +8339,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8234,7 +8352,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -8283,7 +8401,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8295,7 +8413,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8308,7 +8426,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -8367,7 +8485,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8497,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8510,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -8420,7 +8538,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -8582,7 +8700,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xaf+\n" +
+	"\x04Done\"\xa9,\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -8606,7 +8724,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vfind_source\x18\x8c\x01 \x01(\v2#.granary.v1.DownloadDocumentRequestH\x00R\n" +
 	"findSource\x12Z\n" +
 	"\x14list_document_events\x18\x8d\x01 \x01(\v2%.granary.v1.ListDocumentEventsRequestH\x00R\x12listDocumentEvents\x123\n" +
-	"\x06search\x18\x0e \x01(\v2\x19.granary.v1.SearchRequestH\x00R\x06search\x12K\n" +
+	"\x06search\x18\x0e \x01(\v2\x19.granary.v1.SearchRequestH\x00R\x06search\x127\n" +
+	"\asuggest\x18\xec\x01 \x01(\v2\x1a.granary.v1.SuggestRequestH\x00R\asuggest\x12?\n" +
+	"\vlist_facets\x18\xed\x01 \x01(\v2\x1b.granary.node.v1.ListFacetsH\x00R\n" +
+	"listFacets\x12K\n" +
 	"\x0fset_access_rule\x18\xe6\x01 \x01(\v2 .granary.v1.SetAccessRuleRequestH\x00R\rsetAccessRule\x12K\n" +
 	"\x0fget_access_rule\x18\xe7\x01 \x01(\v2 .granary.v1.GetAccessRuleRequestH\x00R\rgetAccessRule\x12Q\n" +
 	"\x11list_access_rules\x18\xe8\x01 \x01(\v2\".granary.v1.ListAccessRulesRequestH\x00R\x0flistAccessRules\x12T\n" +
@@ -8675,7 +8796,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tdrop_file\x18R \x01(\v2\x19.granary.node.v1.DropFileH\x00R\bdropFile\x12J\n" +
 	"\x0elist_revisions\x18\x96\x01 \x01(\v2 .granary.v1.ListRevisionsRequestH\x00R\rlistRevisions\x12D\n" +
 	"\arestore\x18\x97\x01 \x01(\v2'.granary.v1.RestoreKnowledgeBaseRequestH\x00R\arestoreB\v\n" +
-	"\toperation\"Z\n" +
+	"\toperation\"h\n" +
+	"\n" +
+	"ListFacets\x127\n" +
+	"\arequest\x18\x01 \x01(\v2\x1d.granary.v1.ListFacetsRequestR\arequest\x12!\n" +
+	"\fdocument_ids\x18\x02 \x03(\tR\vdocumentIds\"Z\n" +
 	"\vFoundSource\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x1d\n" +
@@ -8704,7 +8829,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xa3\x18\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xa0\x19\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -8718,7 +8843,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04text\x18\b \x01(\v2#.granary.v1.GetDocumentTextResponseH\x00R\x04text\x127\n" +
 	"\x06source\x18\x8c\x01 \x01(\v2\x1c.granary.node.v1.FoundSourceH\x00R\x06source\x12R\n" +
 	"\x0fdocument_events\x18\x8d\x01 \x01(\v2&.granary.v1.ListDocumentEventsResponseH\x00R\x0edocumentEvents\x124\n" +
-	"\x06search\x18\t \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x06search\x12:\n" +
+	"\x06search\x18\t \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x06search\x12@\n" +
+	"\vsuggestions\x18\xec\x01 \x01(\v2\x1b.granary.v1.SuggestResponseH\x00R\vsuggestions\x129\n" +
+	"\x06facets\x18\xed\x01 \x01(\v2\x1e.granary.v1.ListFacetsResponseH\x00R\x06facets\x12:\n" +
 	"\vaccess_rule\x18\xe6\x01 \x01(\v2\x16.granary.v1.AccessRuleH\x00R\n" +
 	"accessRule\x12I\n" +
 	"\faccess_rules\x18\xe7\x01 \x01(\v2#.granary.v1.ListAccessRulesResponseH\x00R\vaccessRules\x12S\n" +
@@ -9080,7 +9207,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -9114,487 +9241,497 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*RecordTestRun)(nil),                       // 29: granary.node.v1.RecordTestRun
 	(*Done)(nil),                                // 30: granary.node.v1.Done
 	(*KnowledgeBaseCall)(nil),                   // 31: granary.node.v1.KnowledgeBaseCall
-	(*FoundSource)(nil),                         // 32: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 33: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 34: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 35: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 36: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 37: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 38: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 39: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 40: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 41: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 42: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 43: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 44: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 45: granary.node.v1.Access
-	(*KeyRecord)(nil),                           // 46: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 47: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 48: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 49: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 50: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 51: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 52: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 53: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 54: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 55: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 56: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 57: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 58: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 59: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 60: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 61: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 62: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 63: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 64: granary.node.v1.ReserveForRestore
-	(*RestoreReservation)(nil),                  // 65: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 66: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 67: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 68: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 69: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 70: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 71: granary.node.v1.SearchPart
-	(*CorpusStatistics)(nil),                    // 72: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 73: granary.node.v1.SearchSurvey
-	(*SearchPageToken)(nil),                     // 74: granary.node.v1.SearchPageToken
-	nil,                                         // 75: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 76: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 77: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 78: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	(*durationpb.Duration)(nil),                 // 79: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 80: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 81: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 82: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 83: granary.v1.Document
-	(*v1.Event)(nil),                            // 84: granary.v1.Event
-	(*v1.Progress)(nil),                         // 85: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 86: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 87: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 88: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 89: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 90: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 91: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 92: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 93: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 94: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 95: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 96: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 97: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 98: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 99: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 100: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 101: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 102: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 103: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 104: granary.v1.SearchRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 105: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 106: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 107: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 108: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 109: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 110: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 111: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 112: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 113: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 114: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 115: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 116: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 117: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 118: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 119: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 120: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 121: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 122: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 123: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 124: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 125: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 126: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 127: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 128: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 129: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 130: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 131: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 132: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 133: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 134: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 135: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 136: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 137: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 138: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 139: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 140: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 141: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 142: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 143: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 144: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 145: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListDocumentsResponse)(nil),            // 146: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 147: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 148: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 149: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 150: granary.v1.SearchResponse
-	(*v1.AccessRule)(nil),                       // 151: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 152: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 153: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 154: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 155: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 156: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 157: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 158: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 159: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 160: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 161: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 162: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 163: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 164: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 165: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 166: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 167: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 168: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 169: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 170: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 171: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 172: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 173: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 174: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 175: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 176: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 177: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 178: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 179: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 180: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 181: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 182: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 183: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 184: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 185: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 186: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 187: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 188: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 189: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 190: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 191: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 192: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 193: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 194: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 195: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 196: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 197: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 198: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 199: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 200: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 201: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 202: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 203: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 204: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 205: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 206: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 207: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 208: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 209: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 210: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 211: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 212: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 213: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 214: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 215: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 216: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 217: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 218: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 219: granary.v1.File
-	(*v1.Tenant)(nil),                           // 220: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 221: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 222: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 223: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 224: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 225: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 226: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 227: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 228: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 229: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 230: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 231: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 232: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 233: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 234: granary.v1.ListWebhookDeliveriesResponse
+	(*ListFacets)(nil),                          // 32: granary.node.v1.ListFacets
+	(*FoundSource)(nil),                         // 33: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 34: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 35: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 36: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 37: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 38: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 39: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 40: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 41: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 42: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 43: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 44: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 45: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 46: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 47: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 48: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 49: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 50: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 51: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 52: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 53: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 54: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 55: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 56: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 57: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 58: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 59: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 60: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 61: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 62: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 63: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 64: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 65: granary.node.v1.ReserveForRestore
+	(*RestoreReservation)(nil),                  // 66: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 67: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 68: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 69: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 70: granary.node.v1.TenantReply
+	(*QueryEmbedding)(nil),                      // 71: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 72: granary.node.v1.SearchPart
+	(*CorpusStatistics)(nil),                    // 73: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 74: granary.node.v1.SearchSurvey
+	(*SearchPageToken)(nil),                     // 75: granary.node.v1.SearchPageToken
+	nil,                                         // 76: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 77: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 78: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 79: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	(*durationpb.Duration)(nil),                 // 80: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 81: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 82: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 83: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 84: granary.v1.Document
+	(*v1.Event)(nil),                            // 85: granary.v1.Event
+	(*v1.Progress)(nil),                         // 86: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 87: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 88: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 89: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 90: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 91: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 92: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 93: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 94: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 95: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 96: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 97: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 98: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 99: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 100: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 101: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 102: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 103: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 104: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 105: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 106: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 107: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 108: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 109: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 110: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 111: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 112: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 113: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 114: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 115: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 116: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 117: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 118: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 119: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 120: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 121: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 122: granary.v1.PreviewSiteRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 123: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 124: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 125: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 126: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 127: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 128: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 129: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 130: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 131: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 132: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 133: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 134: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 135: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 136: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 137: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 138: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 139: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 140: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 141: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 142: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 143: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 144: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 145: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 146: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 147: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 148: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 149: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 150: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 151: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 152: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 153: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 154: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 155: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 156: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 157: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 158: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 159: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 160: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 161: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 162: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 163: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 164: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 165: granary.v1.PreviewSiteResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 166: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 167: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 168: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 169: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 170: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 171: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 172: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 173: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 174: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 175: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 176: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 177: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 178: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 179: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 180: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 181: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 182: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 183: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 184: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 185: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 186: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 187: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 188: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 189: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 190: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 191: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 192: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 193: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 194: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 195: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 196: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 197: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 198: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 199: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 200: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 201: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 202: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 203: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 204: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 205: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 206: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 207: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 208: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 209: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 210: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 211: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 212: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 213: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 214: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 215: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 216: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 217: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 218: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 219: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 220: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 221: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 222: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 223: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 224: granary.v1.File
+	(*v1.Tenant)(nil),                           // 225: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 226: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 227: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 228: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 229: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 230: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 231: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 232: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 233: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 234: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 235: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 236: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 237: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 238: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 239: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	79,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	80,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	80,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	81,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	75,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	81,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	82,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	76,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	79,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	82,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	80,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	83,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	83,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	82,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	84,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	83,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	79,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	81,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	84,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	85,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	76,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	86,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	80,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	82,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	85,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	86,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	77,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	87,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	24,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	82,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	83,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	83,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	87,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	88,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	89,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	90,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	91,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	84,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	88,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	89,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	90,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	91,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	92,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	70,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	71,  // 33: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	87,  // 34: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	92,  // 35: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	93,  // 36: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	94,  // 37: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	71,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	72,  // 33: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	88,  // 34: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	93,  // 35: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	94,  // 36: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	95,  // 37: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	12,  // 38: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	95,  // 39: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	96,  // 40: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	97,  // 41: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	98,  // 42: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	99,  // 43: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	100, // 44: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	101, // 45: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	102, // 46: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	103, // 47: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	104, // 48: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	105, // 49: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	106, // 50: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	107, // 51: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	108, // 52: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	109, // 53: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	7,   // 54: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	18,  // 55: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	21,  // 56: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	38,  // 57: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	22,  // 58: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	25,  // 59: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	64,  // 60: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	26,  // 61: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	20,  // 62: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	110, // 63: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	111, // 64: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	112, // 65: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	113, // 66: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	114, // 67: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	115, // 68: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	116, // 69: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	117, // 70: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	118, // 71: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	119, // 72: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	120, // 73: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	15,  // 74: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	121, // 75: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	122, // 76: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	123, // 77: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	124, // 78: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	125, // 79: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	27,  // 80: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	126, // 81: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	127, // 82: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	128, // 83: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	129, // 84: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	130, // 85: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	131, // 86: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	28,  // 87: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	132, // 88: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	29,  // 89: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	133, // 90: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	134, // 91: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	33,  // 92: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	35,  // 93: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	135, // 94: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	136, // 95: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	137, // 96: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	17,  // 97: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	138, // 98: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	139, // 99: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	140, // 100: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	141, // 101: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	142, // 102: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 103: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	143, // 104: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	14,  // 105: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	144, // 106: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	145, // 107: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	1,   // 108: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	73,  // 109: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	9,   // 110: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	86,  // 111: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	16,  // 112: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	83,  // 113: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	146, // 114: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	147, // 115: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	148, // 116: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	32,  // 117: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	149, // 118: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	150, // 119: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	151, // 120: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	152, // 121: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	153, // 122: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 123: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	19,  // 124: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	30,  // 125: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	154, // 126: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	155, // 127: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	156, // 128: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	157, // 129: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	158, // 130: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	159, // 131: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	160, // 132: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	161, // 133: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	88,  // 134: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	162, // 135: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	163, // 136: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	164, // 137: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	165, // 138: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	91,  // 139: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	166, // 140: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	23,  // 141: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	65,  // 142: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	34,  // 143: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	36,  // 144: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	167, // 145: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	168, // 146: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	169, // 147: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	170, // 148: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	171, // 149: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	172, // 150: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	173, // 151: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	174, // 152: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	175, // 153: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	176, // 154: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	177, // 155: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	178, // 156: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	179, // 157: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	39,  // 158: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	180, // 159: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	181, // 160: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	182, // 161: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	179, // 162: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 163: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	81,  // 164: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	46,  // 165: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 166: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	81,  // 167: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	183, // 168: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	184, // 169: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	50,  // 170: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	81,  // 171: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	81,  // 172: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	79,  // 173: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	79,  // 174: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 175: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	185, // 176: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	186, // 177: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	51,  // 178: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	52,  // 179: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	53,  // 180: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	187, // 181: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	21,  // 182: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	44,  // 183: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	49,  // 184: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	48,  // 185: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	188, // 186: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	189, // 187: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	190, // 188: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	191, // 189: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 190: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	192, // 191: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	193, // 192: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	194, // 193: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	195, // 194: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	196, // 195: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	197, // 196: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	198, // 197: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	199, // 198: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	200, // 199: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	183, // 200: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	201, // 201: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	202, // 202: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	203, // 203: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	204, // 204: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	205, // 205: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	206, // 206: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	47,  // 207: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	207, // 208: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	54,  // 209: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	208, // 210: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	59,  // 211: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	67,  // 212: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	209, // 213: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	63,  // 214: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	58,  // 215: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	66,  // 216: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	61,  // 217: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	57,  // 218: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	210, // 219: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	41,  // 220: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	211, // 221: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	212, // 222: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	213, // 223: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	214, // 224: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	42,  // 225: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	215, // 226: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	216, // 227: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	217, // 228: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	40,  // 229: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	218, // 230: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 231: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	219, // 232: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	177, // 233: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	199, // 234: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	191, // 235: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 236: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	81,  // 237: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	79,  // 238: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 239: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	220, // 240: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	38,  // 241: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	221, // 242: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	30,  // 243: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	45,  // 244: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	222, // 245: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	223, // 246: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	224, // 247: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	225, // 248: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	226, // 249: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	227, // 250: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	199, // 251: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	228, // 252: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	229, // 253: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	55,  // 254: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	230, // 255: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	60,  // 256: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	68,  // 257: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	231, // 258: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	62,  // 259: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	43,  // 260: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	232, // 261: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	233, // 262: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	234, // 263: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	0,   // 264: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	72,  // 265: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	77,  // 266: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	72,  // 267: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	78,  // 268: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	70,  // 269: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	83,  // 270: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	271, // [271:271] is the sub-list for method output_type
-	271, // [271:271] is the sub-list for method input_type
-	271, // [271:271] is the sub-list for extension type_name
-	271, // [271:271] is the sub-list for extension extendee
-	0,   // [0:271] is the sub-list for field type_name
+	96,  // 39: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	97,  // 40: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	98,  // 41: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	99,  // 42: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	100, // 43: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	101, // 44: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	102, // 45: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	103, // 46: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	104, // 47: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	105, // 48: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	106, // 49: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	32,  // 50: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	107, // 51: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	108, // 52: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	109, // 53: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	110, // 54: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	111, // 55: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	7,   // 56: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	18,  // 57: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	21,  // 58: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	39,  // 59: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	22,  // 60: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	25,  // 61: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	65,  // 62: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	26,  // 63: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	20,  // 64: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	112, // 65: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	113, // 66: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	114, // 67: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	115, // 68: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	116, // 69: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	117, // 70: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	118, // 71: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	119, // 72: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	120, // 73: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	121, // 74: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	122, // 75: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	15,  // 76: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	123, // 77: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	124, // 78: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	125, // 79: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	126, // 80: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	127, // 81: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	27,  // 82: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	128, // 83: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	129, // 84: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	130, // 85: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	131, // 86: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	132, // 87: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	133, // 88: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	28,  // 89: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	134, // 90: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	29,  // 91: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	135, // 92: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	136, // 93: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	34,  // 94: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	36,  // 95: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	137, // 96: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	138, // 97: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	139, // 98: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	17,  // 99: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	140, // 100: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	141, // 101: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	142, // 102: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	143, // 103: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	144, // 104: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 105: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	145, // 106: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	14,  // 107: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	146, // 108: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	147, // 109: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	148, // 110: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	1,   // 111: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	74,  // 112: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	9,   // 113: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	87,  // 114: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	16,  // 115: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	84,  // 116: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	149, // 117: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	150, // 118: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	151, // 119: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	33,  // 120: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	152, // 121: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	153, // 122: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	154, // 123: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	155, // 124: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	156, // 125: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	157, // 126: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	158, // 127: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 128: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	19,  // 129: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	30,  // 130: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	159, // 131: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	160, // 132: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	161, // 133: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	162, // 134: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	163, // 135: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	164, // 136: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	165, // 137: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	166, // 138: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	89,  // 139: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	167, // 140: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	168, // 141: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	169, // 142: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	170, // 143: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	92,  // 144: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	171, // 145: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	23,  // 146: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	66,  // 147: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	35,  // 148: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	37,  // 149: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	172, // 150: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	173, // 151: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	174, // 152: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	175, // 153: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	176, // 154: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	177, // 155: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	178, // 156: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	179, // 157: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	180, // 158: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	181, // 159: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	182, // 160: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	183, // 161: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	184, // 162: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	40,  // 163: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	185, // 164: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	186, // 165: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	187, // 166: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	184, // 167: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 168: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	82,  // 169: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	47,  // 170: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 171: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	82,  // 172: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	188, // 173: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	189, // 174: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	51,  // 175: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	82,  // 176: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	82,  // 177: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	80,  // 178: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	80,  // 179: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 180: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	190, // 181: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	191, // 182: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	52,  // 183: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	53,  // 184: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	54,  // 185: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	192, // 186: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	21,  // 187: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	45,  // 188: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	50,  // 189: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	49,  // 190: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	193, // 191: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	194, // 192: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	195, // 193: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	196, // 194: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 195: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	197, // 196: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	198, // 197: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	199, // 198: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	200, // 199: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	201, // 200: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	202, // 201: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	203, // 202: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	204, // 203: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	205, // 204: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	188, // 205: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	206, // 206: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	207, // 207: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	208, // 208: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	209, // 209: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	210, // 210: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	211, // 211: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	48,  // 212: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	212, // 213: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	55,  // 214: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	213, // 215: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	60,  // 216: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	68,  // 217: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	214, // 218: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	64,  // 219: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	59,  // 220: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	67,  // 221: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	62,  // 222: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	58,  // 223: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	215, // 224: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	42,  // 225: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	216, // 226: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	217, // 227: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	218, // 228: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	219, // 229: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	43,  // 230: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	220, // 231: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	221, // 232: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	222, // 233: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	41,  // 234: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	223, // 235: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 236: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	224, // 237: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	182, // 238: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	204, // 239: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	196, // 240: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 241: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	82,  // 242: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	80,  // 243: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 244: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	225, // 245: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	39,  // 246: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	226, // 247: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	30,  // 248: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	46,  // 249: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	227, // 250: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	228, // 251: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	229, // 252: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	230, // 253: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	231, // 254: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	232, // 255: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	204, // 256: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	233, // 257: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	234, // 258: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	56,  // 259: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	235, // 260: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	61,  // 261: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	69,  // 262: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	236, // 263: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	63,  // 264: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	44,  // 265: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	237, // 266: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	238, // 267: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	239, // 268: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 269: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	73,  // 270: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	78,  // 271: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	73,  // 272: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	79,  // 273: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	71,  // 274: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	84,  // 275: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	276, // [276:276] is the sub-list for method output_type
+	276, // [276:276] is the sub-list for method input_type
+	276, // [276:276] is the sub-list for extension type_name
+	276, // [276:276] is the sub-list for extension extendee
+	0,   // [0:276] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -9618,6 +9755,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_FindSource)(nil),
 		(*KnowledgeBaseCall_ListDocumentEvents)(nil),
 		(*KnowledgeBaseCall_Search)(nil),
+		(*KnowledgeBaseCall_Suggest)(nil),
+		(*KnowledgeBaseCall_ListFacets)(nil),
 		(*KnowledgeBaseCall_SetAccessRule)(nil),
 		(*KnowledgeBaseCall_GetAccessRule)(nil),
 		(*KnowledgeBaseCall_ListAccessRules)(nil),
@@ -9678,7 +9817,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[36].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[37].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -9689,6 +9828,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Source)(nil),
 		(*KnowledgeBaseReply_DocumentEvents)(nil),
 		(*KnowledgeBaseReply_Search)(nil),
+		(*KnowledgeBaseReply_Suggestions)(nil),
+		(*KnowledgeBaseReply_Facets)(nil),
 		(*KnowledgeBaseReply_AccessRule)(nil),
 		(*KnowledgeBaseReply_AccessRules)(nil),
 		(*KnowledgeBaseReply_AccessExplanation)(nil),
@@ -9725,7 +9866,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[55].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[56].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -9781,7 +9922,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[68].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[69].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -9815,7 +9956,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   78,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

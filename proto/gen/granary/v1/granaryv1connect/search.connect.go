@@ -29,6 +29,10 @@ const (
 	// SearchServiceExplainSearchProcedure is the procedure name of the SearchService's ExplainSearch
 	// RPC.
 	SearchServiceExplainSearchProcedure = "/granary.v1.SearchService/ExplainSearch"
+	// SearchServiceSuggestProcedure is the procedure name of the SearchService's Suggest RPC.
+	SearchServiceSuggestProcedure = "/granary.v1.SearchService/Suggest"
+	// SearchServiceListFacetsProcedure is the procedure name of the SearchService's ListFacets RPC.
+	SearchServiceListFacetsProcedure = "/granary.v1.SearchService/ListFacets"
 	// SearchServiceGiveFeedbackProcedure is the procedure name of the SearchService's GiveFeedback RPC.
 	SearchServiceGiveFeedbackProcedure = "/granary.v1.SearchService/GiveFeedback"
 	// SearchServiceListFeedbackProcedure is the procedure name of the SearchService's ListFeedback RPC.
@@ -49,6 +53,22 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_search_proto.Services().ByName("SearchService").Methods().ByName("ExplainSearch"),
 			Procedure:        SearchServiceExplainSearchProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	searchServiceSuggestSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_search_proto.Services().ByName("SearchService").Methods().ByName("Suggest"),
+			Procedure:        SearchServiceSuggestProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	searchServiceListFacetsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_search_proto.Services().ByName("SearchService").Methods().ByName("ListFacets"),
+			Procedure:        SearchServiceListFacetsProcedure,
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
@@ -81,6 +101,13 @@ type SearchServiceClient interface {
 	// and always bypasses the cache. Errors: those of Search.
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	ExplainSearch(context.Context, *v1.SearchRequest) (*v1.ExplainSearchResponse, error)
+	// Completes what a user is typing (autocomplete) from the titles, names and headings of
+	// searchable documents. It embeds nothing and is not counted in analytics. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID).
+	Suggest(context.Context, *v1.SuggestRequest) (*v1.SuggestResponse, error)
+	// Counts searchable documents by media type, language and metadata value. Without fields, it
+	// lists the keys and values that exist. Errors: those of Suggest.
+	ListFacets(context.Context, *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error)
 	// Records relevance feedback on a search or a document. Errors: NOT_FOUND
 	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
 	// rating nor a kind, or refers to neither a search nor a document.
@@ -106,6 +133,13 @@ type SearchServiceHandler interface {
 	// and always bypasses the cache. Errors: those of Search.
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	ExplainSearch(context.Context, *v1.SearchRequest) (*v1.ExplainSearchResponse, error)
+	// Completes what a user is typing (autocomplete) from the titles, names and headings of
+	// searchable documents. It embeds nothing and is not counted in analytics. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID).
+	Suggest(context.Context, *v1.SuggestRequest) (*v1.SuggestResponse, error)
+	// Counts searchable documents by media type, language and metadata value. Without fields, it
+	// lists the keys and values that exist. Errors: those of Suggest.
+	ListFacets(context.Context, *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error)
 	// Records relevance feedback on a search or a document. Errors: NOT_FOUND
 	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
 	// rating nor a kind, or refers to neither a search nor a document.
@@ -121,6 +155,8 @@ func RegisterSearchServiceHandler(server *connect.Server, svc SearchServiceHandl
 	server.Register(
 		connect.Method{Spec: searchServiceSearchSpec(), Handler: adapter.search},
 		connect.Method{Spec: searchServiceExplainSearchSpec(), Handler: adapter.explainSearch},
+		connect.Method{Spec: searchServiceSuggestSpec(), Handler: adapter.suggest},
+		connect.Method{Spec: searchServiceListFacetsSpec(), Handler: adapter.listFacets},
 		connect.Method{Spec: searchServiceGiveFeedbackSpec(), Handler: adapter.giveFeedback},
 		connect.Method{Spec: searchServiceListFeedbackSpec(), Handler: adapter.listFeedback},
 	)
@@ -135,6 +171,14 @@ func (UnimplementedSearchServiceHandler) Search(context.Context, *v1.SearchReque
 
 func (UnimplementedSearchServiceHandler) ExplainSearch(context.Context, *v1.SearchRequest) (*v1.ExplainSearchResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SearchService.ExplainSearch is not implemented")
+}
+
+func (UnimplementedSearchServiceHandler) Suggest(context.Context, *v1.SuggestRequest) (*v1.SuggestResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SearchService.Suggest is not implemented")
+}
+
+func (UnimplementedSearchServiceHandler) ListFacets(context.Context, *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SearchService.ListFacets is not implemented")
 }
 
 func (UnimplementedSearchServiceHandler) GiveFeedback(context.Context, *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error) {
@@ -160,6 +204,22 @@ func (c *searchServiceClient) Search(ctx context.Context, req *v1.SearchRequest)
 func (c *searchServiceClient) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1.ExplainSearchResponse, error) {
 	var res v1.ExplainSearchResponse
 	if err := c.client.CallUnary(ctx, searchServiceExplainSearchSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) Suggest(ctx context.Context, req *v1.SuggestRequest) (*v1.SuggestResponse, error) {
+	var res v1.SuggestResponse
+	if err := c.client.CallUnary(ctx, searchServiceSuggestSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *searchServiceClient) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {
+	var res v1.ListFacetsResponse
+	if err := c.client.CallUnary(ctx, searchServiceListFacetsSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -201,6 +261,30 @@ func (h searchServiceHandler) explainSearch(ctx context.Context, _ connect.Spec,
 		return err
 	}
 	res, err := h.svc.ExplainSearch(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) suggest(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SuggestRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Suggest(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h searchServiceHandler) listFacets(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListFacetsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListFacets(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/document.proto.
  */
 export const file_granary_v1_document: GenFile = /*@__PURE__*/
-  fileDesc("ChlncmFuYXJ5L3YxL2RvY3VtZW50LnByb3RvEgpncmFuYXJ5LnYxIooBCg1NZXRhZGF0YVZhbHVlEg4KBHRleHQYASABKAlIABIQCgZudW1iZXIYAiABKAFIABIRCgdib29sZWFuGAMgASgISAASKgoEdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIPCgdkZWNpbWFsGAUgASgJQgcKBXZhbHVlIoIBCg1Eb2N1bWVudEVycm9yEg4KBnJlYXNvbhgBIAEoCRIPCgdtZXNzYWdlGAIgASgJEg0KBXN0YWdlGAMgASgJEhEKCXJldHJ5YWJsZRgEIAEoCBIuCgpyZXRyeV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCL8CAoIRG9jdW1lbnQSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHdmVyc2lvbhgDIAEoAxIoCgVzdGF0ZRgEIAEoDjIZLmdyYW5hcnkudjEuRG9jdW1lbnRTdGF0ZRIaChJzZWFyY2hhYmxlX3ZlcnNpb24YBSABKAMSGgoSa2V5d29yZF9zZWFyY2hhYmxlGAYgASgIEhIKCm1lZGlhX3R5cGUYByABKAkSEAoIbGFuZ3VhZ2UYCCABKAkSDQoFdGl0bGUYCSABKAkSEgoKc2l6ZV9ieXRlcxgKIAEoAxIOCgZzaGEyNTYYCyABKAkSEgoKc291cmNlX3VybBgMIAEoCRINCgVwYWdlcxgNIAEoBRITCgtjaHVua19jb3VudBgOIAEoBRIcChRlbWJlZGRlZF9jaHVua19jb3VudBgPIAEoBRIQCghhdHRlbXB0cxgQIAEoBRIoCgVlcnJvchgRIAEoCzIZLmdyYW5hcnkudjEuRG9jdW1lbnRFcnJvchI0CghtZXRhZGF0YRgSIAMoCzIiLmdyYW5hcnkudjEuRG9jdW1lbnQuTWV0YWRhdGFFbnRyeRIQCgh3YXJuaW5ncxgTIAMoCRIvCgtjcmVhdGVfdGltZRgUIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLdXBkYXRlX3RpbWUYFSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGBYgASgDEhAKCHByb2dyZXNzGBcgASgBEi8KC2V4cGlyZV90aW1lGB4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgt3YWl0X3JlYXNvbhgYIAEoCRIuCgp3YWl0X3VudGlsGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZvcmlnaW4YHyABKAkSPwoOdHlwZWRfbWV0YWRhdGEYICADKAsyJy5ncmFuYXJ5LnYxLkRvY3VtZW50LlR5cGVkTWV0YWRhdGFFbnRyeRIRCgl1bmNoYW5nZWQYISABKAgSDAoEc2l0ZRgiIAEoCRINCgViYXRjaBgjIAEoCRIMCgRmaWxlGCQgASgJEhAKB2FyY2hpdmUYoAEgASgJEiwKCGNodW5raW5nGCUgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxImCgZhY2Nlc3MYMiABKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSMQoNZG9jdW1lbnRfdGltZRhuIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAaLwoNTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGk8KElR5cGVkTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBIrwFCgxEb2N1bWVudFNwZWMSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEwoLZG9jdW1lbnRfaWQYAiABKAkSFAoMZGlzcGxheV9uYW1lGAMgASgJEhIKCm1lZGlhX3R5cGUYBCABKAkSOAoIbWV0YWRhdGEYBSADKAsyJi5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlYy5NZXRhZGF0YUVudHJ5Ei0KDG9uX2R1cGxpY2F0ZRgGIAEoDjIXLmdyYW5hcnkudjEuT25EdXBsaWNhdGUSLAoIY2h1bmtpbmcYByABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnEhIKCnJlcXVlc3RfaWQYCCABKAkSMQoLZXhwaXJlX3RpbWUYCSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wSAASKAoDdHRsGAogASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uSAASDgoGb3JpZ2luGAsgASgJEkMKDnR5cGVkX21ldGFkYXRhGAwgAygLMisuZ3JhbmFyeS52MS5Eb2N1bWVudFNwZWMuVHlwZWRNZXRhZGF0YUVudHJ5Eg0KBWJhdGNoGA0gASgJEiYKBmFjY2VzcxgyIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIxCg1kb2N1bWVudF90aW1lGG4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAFCDAoKZXhwaXJhdGlvbiK3AQoVQ3JlYXRlRG9jdW1lbnRSZXF1ZXN0EiYKBHNwZWMYASABKAsyGC5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlYxIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEg0KA3VybBgEIAEoCUgAEhYKDHVwbG9hZF90b2tlbhgFIAEoCUgAEg4KBGZpbGUYByABKAlIABIVCg12YWxpZGF0ZV9vbmx5GAYgASgIQggKBnNvdXJjZSJkChZDcmVhdGVEb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudBIRCglkdXBsaWNhdGUYAiABKAgSDwoHdXBkYXRlZBgDIAEoCCJ9ChtCYXRjaENyZWF0ZURvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEisKCWRvY3VtZW50cxgCIAMoCzIYLmdyYW5hcnkudjEuRmlsZURvY3VtZW50Eg0KBWJhdGNoGAMgASgJEhIKCnJlcXVlc3RfaWQYBCABKAkiywIKDEZpbGVEb2N1bWVudBIMCgRmaWxlGAEgASgJEjgKCG1ldGFkYXRhGAIgAygLMiYuZ3JhbmFyeS52MS5GaWxlRG9jdW1lbnQuTWV0YWRhdGFFbnRyeRJDCg50eXBlZF9tZXRhZGF0YRgDIAMoCzIrLmdyYW5hcnkudjEuRmlsZURvY3VtZW50LlR5cGVkTWV0YWRhdGFFbnRyeRIsCghjaHVua2luZxgEIAEoCzIaLmdyYW5hcnkudjEuQ2h1bmtpbmdDb25maWcaLwoNTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGk8KElR5cGVkTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBIrIBChxCYXRjaENyZWF0ZURvY3VtZW50c1Jlc3BvbnNlEg0KBWJhdGNoGAEgASgJEk8KDHN0YXRlX2NvdW50cxgCIAMoCzI5LmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXNwb25zZS5TdGF0ZUNvdW50c0VudHJ5GjIKEFN0YXRlQ291bnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASJQChtCYXRjaENhbmNlbERvY3VtZW50c1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEg0KBWJhdGNoGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAkiowEKHEJhdGNoQ2FuY2VsRG9jdW1lbnRzUmVzcG9uc2USTwoMc3RhdGVfY291bnRzGAEgAygLMjkuZ3JhbmFyeS52MS5CYXRjaENhbmNlbERvY3VtZW50c1Jlc3BvbnNlLlN0YXRlQ291bnRzRW50cnkaMgoQU3RhdGVDb3VudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIlkKFVVwbG9hZERvY3VtZW50UmVxdWVzdBIoCgRzcGVjGAEgASgLMhguZ3JhbmFyeS52MS5Eb2N1bWVudFNwZWNIABIOCgRkYXRhGAIgASgMSABCBgoEcGFydCJkChZVcGxvYWREb2N1bWVudFJlc3BvbnNlEiYKCGRvY3VtZW50GAEgASgLMhQuZ3JhbmFyeS52MS5Eb2N1bWVudBIRCglkdXBsaWNhdGUYAiABKAgSDwoHdXBkYXRlZBgDIAEoCCI5ChNBcHBlbmRVcGxvYWRSZXF1ZXN0EhQKDHVwbG9hZF90b2tlbhgBIAEoCRIMCgRkYXRhGAIgASgMIkAKFEFwcGVuZFVwbG9hZFJlc3BvbnNlEhQKDHVwbG9hZF90b2tlbhgBIAEoCRISCgpzaXplX2J5dGVzGAIgASgDIiIKEkdldERvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJIj0KE0dldERvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IsUCChRMaXN0RG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSKQoGc3RhdGVzGAQgAygOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhUKDW9yaWdpbl9wcmVmaXgYBSABKAkSFgoOd2l0aG91dF9vcmlnaW4YBiABKAgSDgoGc2hhMjU2GAcgAygJEhQKDGRpc3BsYXlfbmFtZRgIIAEoCRINCgViYXRjaBgJIAEoCRIkCgVvcmRlchgKIAEoDjIVLmdyYW5hcnkudjEuTGlzdE9yZGVyEg0KBWFmdGVyGAsgASgJEgwKBHNraXAYDCABKAUSFQoNbmFtZV9jb250YWlucxgNIAEoCRINCgVjb3VudBgOIAEoCCLpAQoVTGlzdERvY3VtZW50c1Jlc3BvbnNlEicKCWRvY3VtZW50cxgBIAMoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEkgKDHN0YXRlX2NvdW50cxgEIAMoCzIyLmdyYW5hcnkudjEuTGlzdERvY3VtZW50c1Jlc3BvbnNlLlN0YXRlQ291bnRzRW50cnkaMgoQU3RhdGVDb3VudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIpYBChVVcGRhdGVEb2N1bWVudFJlcXVlc3QSJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50Ei8KC3VwZGF0ZV9tYXNrGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLkZpZWxkTWFzaxISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHJldmlzaW9uGAQgASgDIkAKFlVwZGF0ZURvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IjkKFURlbGV0ZURvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiUAobQmF0Y2hEZWxldGVEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRINCgVuYW1lcxgCIAMoCRISCgpyZXF1ZXN0X2lkGAMgASgJIi8KHEJhdGNoRGVsZXRlRG9jdW1lbnRzUmVzcG9uc2USDwoHbWlzc2luZxgBIAMoCSJ6Cg5Eb2N1bWVudEZpbHRlchIpCgZzdGF0ZXMYASADKA4yGS5ncmFuYXJ5LnYxLkRvY3VtZW50U3RhdGUSFQoNbmFtZV9jb250YWlucxgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAxIUCgxleGNlcHRfbmFtZXMYBCADKAki9AIKG0JhdGNoQ2hhbmdlRG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSDQoFbmFtZXMYAiADKAkSKgoGZmlsdGVyGAMgASgLMhouZ3JhbmFyeS52MS5Eb2N1bWVudEZpbHRlchIqCgZhY3Rpb24YBCABKA4yGi5ncmFuYXJ5LnYxLkRvY3VtZW50QWN0aW9uEk4KDHNldF9tZXRhZGF0YRgFIAMoCzI4LmdyYW5hcnkudjEuQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXF1ZXN0LlNldE1ldGFkYXRhRW50cnkSFwoPcmVtb3ZlX21ldGFkYXRhGAYgAygJEhIKCnBhZ2VfdG9rZW4YByABKAkSEgoKcmVxdWVzdF9pZBgIIAEoCRpNChBTZXRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEiZQocQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXNwb25zZRIVCg1jaGFuZ2VkX2NvdW50GAEgASgFEhUKDXNraXBwZWRfY291bnQYAiABKAUSFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJIjkKFUNhbmNlbERvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiQAoWQ2FuY2VsRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQiagoYUmVwcm9jZXNzRG9jdW1lbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkSLAoIY2h1bmtpbmcYAiABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnEhIKCnJlcXVlc3RfaWQYAyABKAkiQwoZUmVwcm9jZXNzRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQihgEKBUNodW5rEg8KB29yZGluYWwYASABKAUSDAoEdGV4dBgCIAEoCRINCgVzdGFydBgDIAEoAxILCgNlbmQYBCABKAMSDAoEcGFnZRgFIAEoBRIQCghoZWFkaW5ncxgGIAMoCRIQCghsYW5ndWFnZRgHIAEoCRIQCghlbWJlZGRlZBgIIAEoCCKWAQoRTGlzdENodW5rc1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJEhYKDGZyb21fb3JkaW5hbBgEIAEoBUgAEhUKC2Zyb21fb2Zmc2V0GAUgASgDSAASEwoJZnJvbV9wYWdlGAYgASgFSABCBgoEZnJvbSJ1ChJMaXN0Q2h1bmtzUmVzcG9uc2USIQoGY2h1bmtzGAEgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSDwoHdmVyc2lvbhgDIAEoAxISCgp0b3RhbF9zaXplGAQgASgFIoMBChZHZXREb2N1bWVudFRleHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGb2Zmc2V0GAIgASgDEhEKCW1heF9ieXRlcxgDIAEoBRIPCgd2ZXJzaW9uGAQgASgDEicKBmZvcm1hdBigASABKA4yFi5ncmFuYXJ5LnYxLlRleHRGb3JtYXQinAEKF0dldERvY3VtZW50VGV4dFJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGb2Zmc2V0GAIgASgDEhMKC3RvdGFsX2J5dGVzGAMgASgDEg8KB3ZlcnNpb24YBCABKAMSFAoLbmV4dF9vZmZzZXQYoAEgASgDEicKBmZvcm1hdBihASABKA4yFi5ncmFuYXJ5LnYxLlRleHRGb3JtYXQiOAoXRG93bmxvYWREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDImEKGERvd25sb2FkRG9jdW1lbnRSZXNwb25zZRIMCgRkYXRhGAEgASgMEg8KB3ZlcnNpb24YAiABKAMSEgoKc2l6ZV9ieXRlcxgDIAEoAxISCgptZWRpYV90eXBlGAQgASgJKusCCg1Eb2N1bWVudFN0YXRlEh4KGkRPQ1VNRU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVRE9DVU1FTlRfU1RBVEVfUVVFVUVEEAESGwoXRE9DVU1FTlRfU1RBVEVfRkVUQ0hJTkcQAhIaChZET0NVTUVOVF9TVEFURV9QQVJTSU5HEAMSGwoXRE9DVU1FTlRfU1RBVEVfQ0hVTktJTkcQBBIcChhET0NVTUVOVF9TVEFURV9FTUJFRERJTkcQBRIbChdET0NVTUVOVF9TVEFURV9JTkRFWElORxAGEhgKFERPQ1VNRU5UX1NUQVRFX1JFQURZEAcSHgoaRE9DVU1FTlRfU1RBVEVfUkVBRFlfRU1QVFkQCBIZChVET0NVTUVOVF9TVEFURV9GQUlMRUQQCRIcChhET0NVTUVOVF9TVEFURV9DQU5DRUxMRUQQChIbChdET0NVTUVOVF9TVEFURV9ERUxFVElORxALKnkKC09uRHVwbGljYXRlEhwKGE9OX0RVUExJQ0FURV9VTlNQRUNJRklFRBAAEhcKE09OX0RVUExJQ0FURV9SRVRVUk4QARIcChhPTl9EVVBMSUNBVEVfTkVXX1ZFUlNJT04QAhIVChFPTl9EVVBMSUNBVEVfRkFJTBADKsYBCg5Eb2N1bWVudEFjdGlvbhIfChtET0NVTUVOVF9BQ1RJT05fVU5TUEVDSUZJRUQQABIZChVET0NVTUVOVF9BQ1RJT05fUkVUUlkQARIdChlET0NVTUVOVF9BQ1RJT05fUkVQUk9DRVNTEAISGgoWRE9DVU1FTlRfQUNUSU9OX0NBTkNFTBADEhoKFkRPQ1VNRU5UX0FDVElPTl9ERUxFVEUQBBIhCh1ET0NVTUVOVF9BQ1RJT05fRURJVF9NRVRBREFUQRAFKloKClRleHRGb3JtYXQSGwoXVEVYVF9GT1JNQVRfVU5TUEVDSUZJRUQQABIVChFURVhUX0ZPUk1BVF9QTEFJThABEhgKFFRFWFRfRk9STUFUX01BUktET1dOEAIymwwKD0RvY3VtZW50U2VydmljZRJcCg5DcmVhdGVEb2N1bWVudBIhLmdyYW5hcnkudjEuQ3JlYXRlRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5DcmVhdGVEb2N1bWVudFJlc3BvbnNlIgOQAgISbgoUQmF0Y2hDcmVhdGVEb2N1bWVudHMSJy5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVxdWVzdBooLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXNwb25zZSIDkAICElkKDlVwbG9hZERvY3VtZW50EiEuZ3JhbmFyeS52MS5VcGxvYWREb2N1bWVudFJlcXVlc3QaIi5ncmFuYXJ5LnYxLlVwbG9hZERvY3VtZW50UmVzcG9uc2UoARJWCgxBcHBlbmRVcGxvYWQSHy5ncmFuYXJ5LnYxLkFwcGVuZFVwbG9hZFJlcXVlc3QaIC5ncmFuYXJ5LnYxLkFwcGVuZFVwbG9hZFJlc3BvbnNlIgOQAgISUwoLR2V0RG9jdW1lbnQSHi5ncmFuYXJ5LnYxLkdldERvY3VtZW50UmVxdWVzdBofLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRSZXNwb25zZSIDkAIBElkKDUxpc3REb2N1bWVudHMSIC5ncmFuYXJ5LnYxLkxpc3REb2N1bWVudHNSZXF1ZXN0GiEuZ3JhbmFyeS52MS5MaXN0RG9jdW1lbnRzUmVzcG9uc2UiA5ACARJcCg5VcGRhdGVEb2N1bWVudBIhLmdyYW5hcnkudjEuVXBkYXRlRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5VcGRhdGVEb2N1bWVudFJlc3BvbnNlIgOQAgISUAoORGVsZXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkRlbGV0ZURvY3VtZW50UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEm4KFEJhdGNoRGVsZXRlRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaERlbGV0ZURvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoRGVsZXRlRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJuChRCYXRjaENoYW5nZURvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaENoYW5nZURvY3VtZW50c1Jlc3BvbnNlIgOQAgISXAoOQ2FuY2VsRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkNhbmNlbERvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuQ2FuY2VsRG9jdW1lbnRSZXNwb25zZSIDkAICEm4KFEJhdGNoQ2FuY2VsRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaENhbmNlbERvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoQ2FuY2VsRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJlChFSZXByb2Nlc3NEb2N1bWVudBIkLmdyYW5hcnkudjEuUmVwcm9jZXNzRG9jdW1lbnRSZXF1ZXN0GiUuZ3JhbmFyeS52MS5SZXByb2Nlc3NEb2N1bWVudFJlc3BvbnNlIgOQAgISUAoKTGlzdENodW5rcxIdLmdyYW5hcnkudjEuTGlzdENodW5rc1JlcXVlc3QaHi5ncmFuYXJ5LnYxLkxpc3RDaHVua3NSZXNwb25zZSIDkAIBEl8KD0dldERvY3VtZW50VGV4dBIiLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRUZXh0UmVxdWVzdBojLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRUZXh0UmVzcG9uc2UiA5ACARJfChBEb3dubG9hZERvY3VtZW50EiMuZ3JhbmFyeS52MS5Eb3dubG9hZERvY3VtZW50UmVxdWVzdBokLmdyYW5hcnkudjEuRG93bmxvYWREb2N1bWVudFJlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_order]);
+  fileDesc("ChlncmFuYXJ5L3YxL2RvY3VtZW50LnByb3RvEgpncmFuYXJ5LnYxIrQBCg1NZXRhZGF0YVZhbHVlEg4KBHRleHQYASABKAlIABIQCgZudW1iZXIYAiABKAFIABIRCgdib29sZWFuGAMgASgISAASKgoEdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIoCgRsaXN0GHggASgLMhguZ3JhbmFyeS52MS5NZXRhZGF0YUxpc3RIABIPCgdkZWNpbWFsGAUgASgJQgcKBXZhbHVlIjkKDE1ldGFkYXRhTGlzdBIpCgZ2YWx1ZXMYASADKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWUiggEKDURvY3VtZW50RXJyb3ISDgoGcmVhc29uGAEgASgJEg8KB21lc3NhZ2UYAiABKAkSDQoFc3RhZ2UYAyABKAkSEQoJcmV0cnlhYmxlGAQgASgIEi4KCnJldHJ5X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIvwICghEb2N1bWVudBIMCgRuYW1lGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgDEigKBXN0YXRlGAQgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhoKEnNlYXJjaGFibGVfdmVyc2lvbhgFIAEoAxIaChJrZXl3b3JkX3NlYXJjaGFibGUYBiABKAgSEgoKbWVkaWFfdHlwZRgHIAEoCRIQCghsYW5ndWFnZRgIIAEoCRINCgV0aXRsZRgJIAEoCRISCgpzaXplX2J5dGVzGAogASgDEg4KBnNoYTI1NhgLIAEoCRISCgpzb3VyY2VfdXJsGAwgASgJEg0KBXBhZ2VzGA0gASgFEhMKC2NodW5rX2NvdW50GA4gASgFEhwKFGVtYmVkZGVkX2NodW5rX2NvdW50GA8gASgFEhAKCGF0dGVtcHRzGBAgASgFEigKBWVycm9yGBEgASgLMhkuZ3JhbmFyeS52MS5Eb2N1bWVudEVycm9yEjQKCG1ldGFkYXRhGBIgAygLMiIuZ3JhbmFyeS52MS5Eb2N1bWVudC5NZXRhZGF0YUVudHJ5EhAKCHdhcm5pbmdzGBMgAygJEi8KC2NyZWF0ZV90aW1lGBQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgt1cGRhdGVfdGltZRgVIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIcmV2aXNpb24YFiABKAMSEAoIcHJvZ3Jlc3MYFyABKAESLwoLZXhwaXJlX3RpbWUYHiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC3dhaXRfcmVhc29uGBggASgJEi4KCndhaXRfdW50aWwYGSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBm9yaWdpbhgfIAEoCRI/Cg50eXBlZF9tZXRhZGF0YRggIAMoCzInLmdyYW5hcnkudjEuRG9jdW1lbnQuVHlwZWRNZXRhZGF0YUVudHJ5EhEKCXVuY2hhbmdlZBghIAEoCBIMCgRzaXRlGCIgASgJEg0KBWJhdGNoGCMgASgJEgwKBGZpbGUYJCABKAkSEAoHYXJjaGl2ZRigASABKAkSLAoIY2h1bmtpbmcYJSABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnEiYKBmFjY2VzcxgyIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIxCg1kb2N1bWVudF90aW1lGG4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEivAUKDERvY3VtZW50U3BlYxIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRITCgtkb2N1bWVudF9pZBgCIAEoCRIUCgxkaXNwbGF5X25hbWUYAyABKAkSEgoKbWVkaWFfdHlwZRgEIAEoCRI4CghtZXRhZGF0YRgFIAMoCzImLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjLk1ldGFkYXRhRW50cnkSLQoMb25fZHVwbGljYXRlGAYgASgOMhcuZ3JhbmFyeS52MS5PbkR1cGxpY2F0ZRIsCghjaHVua2luZxgHIAEoCzIaLmdyYW5hcnkudjEuQ2h1bmtpbmdDb25maWcSEgoKcmVxdWVzdF9pZBgIIAEoCRIxCgtleHBpcmVfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIoCgN0dGwYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25IABIOCgZvcmlnaW4YCyABKAkSQwoOdHlwZWRfbWV0YWRhdGEYDCADKAsyKy5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlYy5UeXBlZE1ldGFkYXRhRW50cnkSDQoFYmF0Y2gYDSABKAkSJgoGYWNjZXNzGDIgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlEjEKDWRvY3VtZW50X3RpbWUYbiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wGi8KDU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARpPChJUeXBlZE1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEigKBXZhbHVlGAIgASgLMhkuZ3JhbmFyeS52MS5NZXRhZGF0YVZhbHVlOgI4AUIMCgpleHBpcmF0aW9uIuABChVDcmVhdGVEb2N1bWVudFJlcXVlc3QSJgoEc3BlYxgBIAEoCzIYLmdyYW5hcnkudjEuRG9jdW1lbnRTcGVjEg4KBHRleHQYAiABKAlIABIOCgRkYXRhGAMgASgMSAASDQoDdXJsGAQgASgJSAASFgoMdXBsb2FkX3Rva2VuGAUgASgJSAASDgoEZmlsZRgHIAEoCUgAEicKBmNodW5rcxh4IAEoCzIVLmdyYW5hcnkudjEuQ2h1bmtMaXN0SAASFQoNdmFsaWRhdGVfb25seRgGIAEoCEIICgZzb3VyY2UiQwoJQ2h1bmtMaXN0EicKBmNodW5rcxgBIAMoCzIXLmdyYW5hcnkudjEuU291cmNlQ2h1bmsSDQoFdGl0bGUYAiABKAkiOwoLU291cmNlQ2h1bmsSDAoEdGV4dBgBIAEoCRIQCghoZWFkaW5ncxgCIAMoCRIMCgRwYWdlGAMgASgFImQKFkNyZWF0ZURvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50EhEKCWR1cGxpY2F0ZRgCIAEoCBIPCgd1cGRhdGVkGAMgASgIIn0KG0JhdGNoQ3JlYXRlRG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSKwoJZG9jdW1lbnRzGAIgAygLMhguZ3JhbmFyeS52MS5GaWxlRG9jdW1lbnQSDQoFYmF0Y2gYAyABKAkSEgoKcmVxdWVzdF9pZBgEIAEoCSLLAgoMRmlsZURvY3VtZW50EgwKBGZpbGUYASABKAkSOAoIbWV0YWRhdGEYAiADKAsyJi5ncmFuYXJ5LnYxLkZpbGVEb2N1bWVudC5NZXRhZGF0YUVudHJ5EkMKDnR5cGVkX21ldGFkYXRhGAMgAygLMisuZ3JhbmFyeS52MS5GaWxlRG9jdW1lbnQuVHlwZWRNZXRhZGF0YUVudHJ5EiwKCGNodW5raW5nGAQgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxovCg1NZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaTwoSVHlwZWRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEisgEKHEJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVzcG9uc2USDQoFYmF0Y2gYASABKAkSTwoMc3RhdGVfY291bnRzGAIgAygLMjkuZ3JhbmFyeS52MS5CYXRjaENyZWF0ZURvY3VtZW50c1Jlc3BvbnNlLlN0YXRlQ291bnRzRW50cnkaMgoQU3RhdGVDb3VudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIlAKG0JhdGNoQ2FuY2VsRG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSDQoFYmF0Y2gYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSKjAQocQmF0Y2hDYW5jZWxEb2N1bWVudHNSZXNwb25zZRJPCgxzdGF0ZV9jb3VudHMYASADKAsyOS5ncmFuYXJ5LnYxLkJhdGNoQ2FuY2VsRG9jdW1lbnRzUmVzcG9uc2UuU3RhdGVDb3VudHNFbnRyeRoyChBTdGF0ZUNvdW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAzoCOAEiWQoVVXBsb2FkRG9jdW1lbnRSZXF1ZXN0EigKBHNwZWMYASABKAsyGC5ncmFuYXJ5LnYxLkRvY3VtZW50U3BlY0gAEg4KBGRhdGEYAiABKAxIAEIGCgRwYXJ0ImQKFlVwbG9hZERvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50EhEKCWR1cGxpY2F0ZRgCIAEoCBIPCgd1cGRhdGVkGAMgASgIIjkKE0FwcGVuZFVwbG9hZFJlcXVlc3QSFAoMdXBsb2FkX3Rva2VuGAEgASgJEgwKBGRhdGEYAiABKAwiQAoUQXBwZW5kVXBsb2FkUmVzcG9uc2USFAoMdXBsb2FkX3Rva2VuGAEgASgJEhIKCnNpemVfYnl0ZXMYAiABKAMiIgoSR2V0RG9jdW1lbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkiPQoTR2V0RG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQi5wIKFExpc3REb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCRIpCgZzdGF0ZXMYBCADKA4yGS5ncmFuYXJ5LnYxLkRvY3VtZW50U3RhdGUSFQoNb3JpZ2luX3ByZWZpeBgFIAEoCRIWCg53aXRob3V0X29yaWdpbhgGIAEoCBIOCgZzaGEyNTYYByADKAkSFAoMZGlzcGxheV9uYW1lGAggASgJEg0KBWJhdGNoGAkgASgJEiQKBW9yZGVyGAogASgOMhUuZ3JhbmFyeS52MS5MaXN0T3JkZXISDQoFYWZ0ZXIYCyABKAkSDAoEc2tpcBgMIAEoBRIVCg1uYW1lX2NvbnRhaW5zGA0gASgJEg0KBWNvdW50GA4gASgIEg4KBmZpbHRlchh4IAEoCRIQCghvcmRlcl9ieRh5IAEoCSLpAQoVTGlzdERvY3VtZW50c1Jlc3BvbnNlEicKCWRvY3VtZW50cxgBIAMoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEkgKDHN0YXRlX2NvdW50cxgEIAMoCzIyLmdyYW5hcnkudjEuTGlzdERvY3VtZW50c1Jlc3BvbnNlLlN0YXRlQ291bnRzRW50cnkaMgoQU3RhdGVDb3VudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIpYBChVVcGRhdGVEb2N1bWVudFJlcXVlc3QSJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50Ei8KC3VwZGF0ZV9tYXNrGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLkZpZWxkTWFzaxISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHJldmlzaW9uGAQgASgDIkAKFlVwZGF0ZURvY3VtZW50UmVzcG9uc2USJgoIZG9jdW1lbnQYASABKAsyFC5ncmFuYXJ5LnYxLkRvY3VtZW50IjkKFURlbGV0ZURvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiUAobQmF0Y2hEZWxldGVEb2N1bWVudHNSZXF1ZXN0Eg4KBnBhcmVudBgBIAEoCRINCgVuYW1lcxgCIAMoCRISCgpyZXF1ZXN0X2lkGAMgASgJIi8KHEJhdGNoRGVsZXRlRG9jdW1lbnRzUmVzcG9uc2USDwoHbWlzc2luZxgBIAMoCSKOAQoORG9jdW1lbnRGaWx0ZXISKQoGc3RhdGVzGAEgAygOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhUKDW5hbWVfY29udGFpbnMYAiABKAkSEgoKZXhwcmVzc2lvbhh4IAEoCRIQCghyZXZpc2lvbhgDIAEoAxIUCgxleGNlcHRfbmFtZXMYBCADKAki9AIKG0JhdGNoQ2hhbmdlRG9jdW1lbnRzUmVxdWVzdBIOCgZwYXJlbnQYASABKAkSDQoFbmFtZXMYAiADKAkSKgoGZmlsdGVyGAMgASgLMhouZ3JhbmFyeS52MS5Eb2N1bWVudEZpbHRlchIqCgZhY3Rpb24YBCABKA4yGi5ncmFuYXJ5LnYxLkRvY3VtZW50QWN0aW9uEk4KDHNldF9tZXRhZGF0YRgFIAMoCzI4LmdyYW5hcnkudjEuQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXF1ZXN0LlNldE1ldGFkYXRhRW50cnkSFwoPcmVtb3ZlX21ldGFkYXRhGAYgAygJEhIKCnBhZ2VfdG9rZW4YByABKAkSEgoKcmVxdWVzdF9pZBgIIAEoCRpNChBTZXRNZXRhZGF0YUVudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLmdyYW5hcnkudjEuTWV0YWRhdGFWYWx1ZToCOAEiZQocQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXNwb25zZRIVCg1jaGFuZ2VkX2NvdW50GAEgASgFEhUKDXNraXBwZWRfY291bnQYAiABKAUSFwoPbmV4dF9wYWdlX3Rva2VuGAMgASgJIjkKFUNhbmNlbERvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiQAoWQ2FuY2VsRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQiagoYUmVwcm9jZXNzRG9jdW1lbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkSLAoIY2h1bmtpbmcYAiABKAsyGi5ncmFuYXJ5LnYxLkNodW5raW5nQ29uZmlnEhIKCnJlcXVlc3RfaWQYAyABKAkiQwoZUmVwcm9jZXNzRG9jdW1lbnRSZXNwb25zZRImCghkb2N1bWVudBgBIAEoCzIULmdyYW5hcnkudjEuRG9jdW1lbnQihgEKBUNodW5rEg8KB29yZGluYWwYASABKAUSDAoEdGV4dBgCIAEoCRINCgVzdGFydBgDIAEoAxILCgNlbmQYBCABKAMSDAoEcGFnZRgFIAEoBRIQCghoZWFkaW5ncxgGIAMoCRIQCghsYW5ndWFnZRgHIAEoCRIQCghlbWJlZGRlZBgIIAEoCCKWAQoRTGlzdENodW5rc1JlcXVlc3QSDgoGcGFyZW50GAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJEhYKDGZyb21fb3JkaW5hbBgEIAEoBUgAEhUKC2Zyb21fb2Zmc2V0GAUgASgDSAASEwoJZnJvbV9wYWdlGAYgASgFSABCBgoEZnJvbSJ1ChJMaXN0Q2h1bmtzUmVzcG9uc2USIQoGY2h1bmtzGAEgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSDwoHdmVyc2lvbhgDIAEoAxISCgp0b3RhbF9zaXplGAQgASgFIoMBChZHZXREb2N1bWVudFRleHRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDgoGb2Zmc2V0GAIgASgDEhEKCW1heF9ieXRlcxgDIAEoBRIPCgd2ZXJzaW9uGAQgASgDEicKBmZvcm1hdBigASABKA4yFi5ncmFuYXJ5LnYxLlRleHRGb3JtYXQinAEKF0dldERvY3VtZW50VGV4dFJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGb2Zmc2V0GAIgASgDEhMKC3RvdGFsX2J5dGVzGAMgASgDEg8KB3ZlcnNpb24YBCABKAMSFAoLbmV4dF9vZmZzZXQYoAEgASgDEicKBmZvcm1hdBihASABKA4yFi5ncmFuYXJ5LnYxLlRleHRGb3JtYXQiOAoXRG93bmxvYWREb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDImEKGERvd25sb2FkRG9jdW1lbnRSZXNwb25zZRIMCgRkYXRhGAEgASgMEg8KB3ZlcnNpb24YAiABKAMSEgoKc2l6ZV9ieXRlcxgDIAEoAxISCgptZWRpYV90eXBlGAQgASgJKusCCg1Eb2N1bWVudFN0YXRlEh4KGkRPQ1VNRU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVRE9DVU1FTlRfU1RBVEVfUVVFVUVEEAESGwoXRE9DVU1FTlRfU1RBVEVfRkVUQ0hJTkcQAhIaChZET0NVTUVOVF9TVEFURV9QQVJTSU5HEAMSGwoXRE9DVU1FTlRfU1RBVEVfQ0hVTktJTkcQBBIcChhET0NVTUVOVF9TVEFURV9FTUJFRERJTkcQBRIbChdET0NVTUVOVF9TVEFURV9JTkRFWElORxAGEhgKFERPQ1VNRU5UX1NUQVRFX1JFQURZEAcSHgoaRE9DVU1FTlRfU1RBVEVfUkVBRFlfRU1QVFkQCBIZChVET0NVTUVOVF9TVEFURV9GQUlMRUQQCRIcChhET0NVTUVOVF9TVEFURV9DQU5DRUxMRUQQChIbChdET0NVTUVOVF9TVEFURV9ERUxFVElORxALKnkKC09uRHVwbGljYXRlEhwKGE9OX0RVUExJQ0FURV9VTlNQRUNJRklFRBAAEhcKE09OX0RVUExJQ0FURV9SRVRVUk4QARIcChhPTl9EVVBMSUNBVEVfTkVXX1ZFUlNJT04QAhIVChFPTl9EVVBMSUNBVEVfRkFJTBADKsYBCg5Eb2N1bWVudEFjdGlvbhIfChtET0NVTUVOVF9BQ1RJT05fVU5TUEVDSUZJRUQQABIZChVET0NVTUVOVF9BQ1RJT05fUkVUUlkQARIdChlET0NVTUVOVF9BQ1RJT05fUkVQUk9DRVNTEAISGgoWRE9DVU1FTlRfQUNUSU9OX0NBTkNFTBADEhoKFkRPQ1VNRU5UX0FDVElPTl9ERUxFVEUQBBIhCh1ET0NVTUVOVF9BQ1RJT05fRURJVF9NRVRBREFUQRAFKloKClRleHRGb3JtYXQSGwoXVEVYVF9GT1JNQVRfVU5TUEVDSUZJRUQQABIVChFURVhUX0ZPUk1BVF9QTEFJThABEhgKFFRFWFRfRk9STUFUX01BUktET1dOEAIymwwKD0RvY3VtZW50U2VydmljZRJcCg5DcmVhdGVEb2N1bWVudBIhLmdyYW5hcnkudjEuQ3JlYXRlRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5DcmVhdGVEb2N1bWVudFJlc3BvbnNlIgOQAgISbgoUQmF0Y2hDcmVhdGVEb2N1bWVudHMSJy5ncmFuYXJ5LnYxLkJhdGNoQ3JlYXRlRG9jdW1lbnRzUmVxdWVzdBooLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVEb2N1bWVudHNSZXNwb25zZSIDkAICElkKDlVwbG9hZERvY3VtZW50EiEuZ3JhbmFyeS52MS5VcGxvYWREb2N1bWVudFJlcXVlc3QaIi5ncmFuYXJ5LnYxLlVwbG9hZERvY3VtZW50UmVzcG9uc2UoARJWCgxBcHBlbmRVcGxvYWQSHy5ncmFuYXJ5LnYxLkFwcGVuZFVwbG9hZFJlcXVlc3QaIC5ncmFuYXJ5LnYxLkFwcGVuZFVwbG9hZFJlc3BvbnNlIgOQAgISUwoLR2V0RG9jdW1lbnQSHi5ncmFuYXJ5LnYxLkdldERvY3VtZW50UmVxdWVzdBofLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRSZXNwb25zZSIDkAIBElkKDUxpc3REb2N1bWVudHMSIC5ncmFuYXJ5LnYxLkxpc3REb2N1bWVudHNSZXF1ZXN0GiEuZ3JhbmFyeS52MS5MaXN0RG9jdW1lbnRzUmVzcG9uc2UiA5ACARJcCg5VcGRhdGVEb2N1bWVudBIhLmdyYW5hcnkudjEuVXBkYXRlRG9jdW1lbnRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5VcGRhdGVEb2N1bWVudFJlc3BvbnNlIgOQAgISUAoORGVsZXRlRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkRlbGV0ZURvY3VtZW50UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEm4KFEJhdGNoRGVsZXRlRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaERlbGV0ZURvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoRGVsZXRlRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJuChRCYXRjaENoYW5nZURvY3VtZW50cxInLmdyYW5hcnkudjEuQmF0Y2hDaGFuZ2VEb2N1bWVudHNSZXF1ZXN0GiguZ3JhbmFyeS52MS5CYXRjaENoYW5nZURvY3VtZW50c1Jlc3BvbnNlIgOQAgISXAoOQ2FuY2VsRG9jdW1lbnQSIS5ncmFuYXJ5LnYxLkNhbmNlbERvY3VtZW50UmVxdWVzdBoiLmdyYW5hcnkudjEuQ2FuY2VsRG9jdW1lbnRSZXNwb25zZSIDkAICEm4KFEJhdGNoQ2FuY2VsRG9jdW1lbnRzEicuZ3JhbmFyeS52MS5CYXRjaENhbmNlbERvY3VtZW50c1JlcXVlc3QaKC5ncmFuYXJ5LnYxLkJhdGNoQ2FuY2VsRG9jdW1lbnRzUmVzcG9uc2UiA5ACAhJlChFSZXByb2Nlc3NEb2N1bWVudBIkLmdyYW5hcnkudjEuUmVwcm9jZXNzRG9jdW1lbnRSZXF1ZXN0GiUuZ3JhbmFyeS52MS5SZXByb2Nlc3NEb2N1bWVudFJlc3BvbnNlIgOQAgISUAoKTGlzdENodW5rcxIdLmdyYW5hcnkudjEuTGlzdENodW5rc1JlcXVlc3QaHi5ncmFuYXJ5LnYxLkxpc3RDaHVua3NSZXNwb25zZSIDkAIBEl8KD0dldERvY3VtZW50VGV4dBIiLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRUZXh0UmVxdWVzdBojLmdyYW5hcnkudjEuR2V0RG9jdW1lbnRUZXh0UmVzcG9uc2UiA5ACARJfChBEb3dubG9hZERvY3VtZW50EiMuZ3JhbmFyeS52MS5Eb3dubG9hZERvY3VtZW50UmVxdWVzdBokLmdyYW5hcnkudjEuRG93bmxvYWREb2N1bWVudFJlc3BvbnNlMAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_order]);
 
 /**
  * A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
@@ -57,6 +57,12 @@ export type MetadataValue = Message<"granary.v1.MetadataValue"> & {
      */
     value: Timestamp;
     case: "time";
+  } | {
+    /**
+     * @generated from field: granary.v1.MetadataList list = 120;
+     */
+    value: MetadataList;
+    case: "list";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -75,6 +81,28 @@ export type MetadataValue = Message<"granary.v1.MetadataValue"> & {
  */
 export const MetadataValueSchema: GenMessage<MetadataValue> = /*@__PURE__*/
   messageDesc(file_granary_v1_document, 0);
+
+/**
+ * A list in metadata, such as tags. Its text form is a JSON array, which may have at most 1,024
+ * characters.
+ *
+ * @generated from message granary.v1.MetadataList
+ */
+export type MetadataList = Message<"granary.v1.MetadataList"> & {
+  /**
+   * At most 100 strings, numbers and booleans.
+   *
+   * @generated from field: repeated granary.v1.MetadataValue values = 1;
+   */
+  values: MetadataValue[];
+};
+
+/**
+ * Describes the message granary.v1.MetadataList.
+ * Use `create(MetadataListSchema)` to create a new message.
+ */
+export const MetadataListSchema: GenMessage<MetadataList> = /*@__PURE__*/
+  messageDesc(file_granary_v1_document, 1);
 
 /**
  * The error that made a document version fail or wait for a retry.
@@ -119,7 +147,7 @@ export type DocumentError = Message<"granary.v1.DocumentError"> & {
  * Use `create(DocumentErrorSchema)` to create a new message.
  */
 export const DocumentErrorSchema: GenMessage<DocumentError> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 1);
+  messageDesc(file_granary_v1_document, 2);
 
 /**
  * A document in a knowledge base.
@@ -375,7 +403,7 @@ export type Document = Message<"granary.v1.Document"> & {
  * Use `create(DocumentSchema)` to create a new message.
  */
 export const DocumentSchema: GenMessage<Document> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 2);
+  messageDesc(file_granary_v1_document, 3);
 
 /**
  * The properties of a document to add, apart from its content.
@@ -510,7 +538,7 @@ export type DocumentSpec = Message<"granary.v1.DocumentSpec"> & {
  * Use `create(DocumentSpecSchema)` to create a new message.
  */
 export const DocumentSpecSchema: GenMessage<DocumentSpec> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 3);
+  messageDesc(file_granary_v1_document, 4);
 
 /**
  * @generated from message granary.v1.CreateDocumentRequest
@@ -566,6 +594,15 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
      */
     value: string;
     case: "file";
+  } | {
+    /**
+     * Chunks that you made yourself, which are indexed as they are. Up to 4 MiB; upload a larger
+     * list as JSON with the media type application/vnd.granary.chunks+json.
+     *
+     * @generated from field: granary.v1.ChunkList chunks = 120;
+     */
+    value: ChunkList;
+    case: "chunks";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -581,7 +618,68 @@ export type CreateDocumentRequest = Message<"granary.v1.CreateDocumentRequest"> 
  * Use `create(CreateDocumentRequestSchema)` to create a new message.
  */
 export const CreateDocumentRequestSchema: GenMessage<CreateDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 4);
+  messageDesc(file_granary_v1_document, 5);
+
+/**
+ * The content of a document that is already parsed and chunked.
+ *
+ * @generated from message granary.v1.ChunkList
+ */
+export type ChunkList = Message<"granary.v1.ChunkList"> & {
+  /**
+   * The chunks in reading order.
+   *
+   * @generated from field: repeated granary.v1.SourceChunk chunks = 1;
+   */
+  chunks: SourceChunk[];
+
+  /**
+   * @generated from field: string title = 2;
+   */
+  title: string;
+};
+
+/**
+ * Describes the message granary.v1.ChunkList.
+ * Use `create(ChunkListSchema)` to create a new message.
+ */
+export const ChunkListSchema: GenMessage<ChunkList> = /*@__PURE__*/
+  messageDesc(file_granary_v1_document, 6);
+
+/**
+ * One chunk of a ChunkList.
+ *
+ * @generated from message granary.v1.SourceChunk
+ */
+export type SourceChunk = Message<"granary.v1.SourceChunk"> & {
+  /**
+   * The text that is searched and returned. It must not be blank.
+   *
+   * @generated from field: string text = 1;
+   */
+  text: string;
+
+  /**
+   * The headings above the chunk, outermost first.
+   *
+   * @generated from field: repeated string headings = 2;
+   */
+  headings: string[];
+
+  /**
+   * The page that the chunk is on, from 1. 0: none.
+   *
+   * @generated from field: int32 page = 3;
+   */
+  page: number;
+};
+
+/**
+ * Describes the message granary.v1.SourceChunk.
+ * Use `create(SourceChunkSchema)` to create a new message.
+ */
+export const SourceChunkSchema: GenMessage<SourceChunk> = /*@__PURE__*/
+  messageDesc(file_granary_v1_document, 7);
 
 /**
  * @generated from message granary.v1.CreateDocumentResponse
@@ -612,7 +710,7 @@ export type CreateDocumentResponse = Message<"granary.v1.CreateDocumentResponse"
  * Use `create(CreateDocumentResponseSchema)` to create a new message.
  */
 export const CreateDocumentResponseSchema: GenMessage<CreateDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 5);
+  messageDesc(file_granary_v1_document, 8);
 
 /**
  * @generated from message granary.v1.BatchCreateDocumentsRequest
@@ -652,7 +750,7 @@ export type BatchCreateDocumentsRequest = Message<"granary.v1.BatchCreateDocumen
  * Use `create(BatchCreateDocumentsRequestSchema)` to create a new message.
  */
 export const BatchCreateDocumentsRequestSchema: GenMessage<BatchCreateDocumentsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 6);
+  messageDesc(file_granary_v1_document, 9);
 
 /**
  * A document to create from a file of the tenant.
@@ -692,7 +790,7 @@ export type FileDocument = Message<"granary.v1.FileDocument"> & {
  * Use `create(FileDocumentSchema)` to create a new message.
  */
 export const FileDocumentSchema: GenMessage<FileDocument> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 7);
+  messageDesc(file_granary_v1_document, 10);
 
 /**
  * @generated from message granary.v1.BatchCreateDocumentsResponse
@@ -716,7 +814,7 @@ export type BatchCreateDocumentsResponse = Message<"granary.v1.BatchCreateDocume
  * Use `create(BatchCreateDocumentsResponseSchema)` to create a new message.
  */
 export const BatchCreateDocumentsResponseSchema: GenMessage<BatchCreateDocumentsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 8);
+  messageDesc(file_granary_v1_document, 11);
 
 /**
  * @generated from message granary.v1.BatchCancelDocumentsRequest
@@ -747,7 +845,7 @@ export type BatchCancelDocumentsRequest = Message<"granary.v1.BatchCancelDocumen
  * Use `create(BatchCancelDocumentsRequestSchema)` to create a new message.
  */
 export const BatchCancelDocumentsRequestSchema: GenMessage<BatchCancelDocumentsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 9);
+  messageDesc(file_granary_v1_document, 12);
 
 /**
  * @generated from message granary.v1.BatchCancelDocumentsResponse
@@ -766,7 +864,7 @@ export type BatchCancelDocumentsResponse = Message<"granary.v1.BatchCancelDocume
  * Use `create(BatchCancelDocumentsResponseSchema)` to create a new message.
  */
 export const BatchCancelDocumentsResponseSchema: GenMessage<BatchCancelDocumentsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 10);
+  messageDesc(file_granary_v1_document, 13);
 
 /**
  * @generated from message granary.v1.UploadDocumentRequest
@@ -799,7 +897,7 @@ export type UploadDocumentRequest = Message<"granary.v1.UploadDocumentRequest"> 
  * Use `create(UploadDocumentRequestSchema)` to create a new message.
  */
 export const UploadDocumentRequestSchema: GenMessage<UploadDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 11);
+  messageDesc(file_granary_v1_document, 14);
 
 /**
  * @generated from message granary.v1.UploadDocumentResponse
@@ -828,7 +926,7 @@ export type UploadDocumentResponse = Message<"granary.v1.UploadDocumentResponse"
  * Use `create(UploadDocumentResponseSchema)` to create a new message.
  */
 export const UploadDocumentResponseSchema: GenMessage<UploadDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 12);
+  messageDesc(file_granary_v1_document, 15);
 
 /**
  * @generated from message granary.v1.AppendUploadRequest
@@ -854,7 +952,7 @@ export type AppendUploadRequest = Message<"granary.v1.AppendUploadRequest"> & {
  * Use `create(AppendUploadRequestSchema)` to create a new message.
  */
 export const AppendUploadRequestSchema: GenMessage<AppendUploadRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 13);
+  messageDesc(file_granary_v1_document, 16);
 
 /**
  * @generated from message granary.v1.AppendUploadResponse
@@ -878,7 +976,7 @@ export type AppendUploadResponse = Message<"granary.v1.AppendUploadResponse"> & 
  * Use `create(AppendUploadResponseSchema)` to create a new message.
  */
 export const AppendUploadResponseSchema: GenMessage<AppendUploadResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 14);
+  messageDesc(file_granary_v1_document, 17);
 
 /**
  * @generated from message granary.v1.GetDocumentRequest
@@ -897,7 +995,7 @@ export type GetDocumentRequest = Message<"granary.v1.GetDocumentRequest"> & {
  * Use `create(GetDocumentRequestSchema)` to create a new message.
  */
 export const GetDocumentRequestSchema: GenMessage<GetDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 15);
+  messageDesc(file_granary_v1_document, 18);
 
 /**
  * @generated from message granary.v1.GetDocumentResponse
@@ -914,7 +1012,7 @@ export type GetDocumentResponse = Message<"granary.v1.GetDocumentResponse"> & {
  * Use `create(GetDocumentResponseSchema)` to create a new message.
  */
 export const GetDocumentResponseSchema: GenMessage<GetDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 16);
+  messageDesc(file_granary_v1_document, 19);
 
 /**
  * @generated from message granary.v1.ListDocumentsRequest
@@ -1020,6 +1118,22 @@ export type ListDocumentsRequest = Message<"granary.v1.ListDocumentsRequest"> & 
    * @generated from field: bool count = 14;
    */
   count: boolean;
+
+  /**
+   * Returns only documents that match this filter, as in SearchRequest. It cannot use page.
+   *
+   * @generated from field: string filter = 120;
+   */
+  filter: string;
+
+  /**
+   * Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+   * optionally followed by " desc". Documents without a value come last. Cannot be combined with
+   * order or after.
+   *
+   * @generated from field: string order_by = 121;
+   */
+  orderBy: string;
 };
 
 /**
@@ -1027,7 +1141,7 @@ export type ListDocumentsRequest = Message<"granary.v1.ListDocumentsRequest"> & 
  * Use `create(ListDocumentsRequestSchema)` to create a new message.
  */
 export const ListDocumentsRequestSchema: GenMessage<ListDocumentsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 17);
+  messageDesc(file_granary_v1_document, 20);
 
 /**
  * @generated from message granary.v1.ListDocumentsResponse
@@ -1066,7 +1180,7 @@ export type ListDocumentsResponse = Message<"granary.v1.ListDocumentsResponse"> 
  * Use `create(ListDocumentsResponseSchema)` to create a new message.
  */
 export const ListDocumentsResponseSchema: GenMessage<ListDocumentsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 18);
+  messageDesc(file_granary_v1_document, 21);
 
 /**
  * @generated from message granary.v1.UpdateDocumentRequest
@@ -1109,7 +1223,7 @@ export type UpdateDocumentRequest = Message<"granary.v1.UpdateDocumentRequest"> 
  * Use `create(UpdateDocumentRequestSchema)` to create a new message.
  */
 export const UpdateDocumentRequestSchema: GenMessage<UpdateDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 19);
+  messageDesc(file_granary_v1_document, 22);
 
 /**
  * @generated from message granary.v1.UpdateDocumentResponse
@@ -1126,7 +1240,7 @@ export type UpdateDocumentResponse = Message<"granary.v1.UpdateDocumentResponse"
  * Use `create(UpdateDocumentResponseSchema)` to create a new message.
  */
 export const UpdateDocumentResponseSchema: GenMessage<UpdateDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 20);
+  messageDesc(file_granary_v1_document, 23);
 
 /**
  * @generated from message granary.v1.DeleteDocumentRequest
@@ -1150,7 +1264,7 @@ export type DeleteDocumentRequest = Message<"granary.v1.DeleteDocumentRequest"> 
  * Use `create(DeleteDocumentRequestSchema)` to create a new message.
  */
 export const DeleteDocumentRequestSchema: GenMessage<DeleteDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 21);
+  messageDesc(file_granary_v1_document, 24);
 
 /**
  * @generated from message granary.v1.BatchDeleteDocumentsRequest
@@ -1183,7 +1297,7 @@ export type BatchDeleteDocumentsRequest = Message<"granary.v1.BatchDeleteDocumen
  * Use `create(BatchDeleteDocumentsRequestSchema)` to create a new message.
  */
 export const BatchDeleteDocumentsRequestSchema: GenMessage<BatchDeleteDocumentsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 22);
+  messageDesc(file_granary_v1_document, 25);
 
 /**
  * @generated from message granary.v1.BatchDeleteDocumentsResponse
@@ -1202,7 +1316,7 @@ export type BatchDeleteDocumentsResponse = Message<"granary.v1.BatchDeleteDocume
  * Use `create(BatchDeleteDocumentsResponseSchema)` to create a new message.
  */
 export const BatchDeleteDocumentsResponseSchema: GenMessage<BatchDeleteDocumentsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 23);
+  messageDesc(file_granary_v1_document, 26);
 
 /**
  * Selects the documents that match all conditions. An empty filter matches every document.
@@ -1221,6 +1335,13 @@ export type DocumentFilter = Message<"granary.v1.DocumentFilter"> & {
    * @generated from field: string name_contains = 2;
    */
   nameContains: string;
+
+  /**
+   * A filter expression, as in ListDocumentsRequest.filter.
+   *
+   * @generated from field: string expression = 120;
+   */
+  expression: string;
 
   /**
    * If set, matches only documents that existed at this revision, such as the revision of a list
@@ -1243,7 +1364,7 @@ export type DocumentFilter = Message<"granary.v1.DocumentFilter"> & {
  * Use `create(DocumentFilterSchema)` to create a new message.
  */
 export const DocumentFilterSchema: GenMessage<DocumentFilter> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 24);
+  messageDesc(file_granary_v1_document, 27);
 
 /**
  * @generated from message granary.v1.BatchChangeDocumentsRequest
@@ -1311,7 +1432,7 @@ export type BatchChangeDocumentsRequest = Message<"granary.v1.BatchChangeDocumen
  * Use `create(BatchChangeDocumentsRequestSchema)` to create a new message.
  */
 export const BatchChangeDocumentsRequestSchema: GenMessage<BatchChangeDocumentsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 25);
+  messageDesc(file_granary_v1_document, 28);
 
 /**
  * @generated from message granary.v1.BatchChangeDocumentsResponse
@@ -1342,7 +1463,7 @@ export type BatchChangeDocumentsResponse = Message<"granary.v1.BatchChangeDocume
  * Use `create(BatchChangeDocumentsResponseSchema)` to create a new message.
  */
 export const BatchChangeDocumentsResponseSchema: GenMessage<BatchChangeDocumentsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 26);
+  messageDesc(file_granary_v1_document, 29);
 
 /**
  * @generated from message granary.v1.CancelDocumentRequest
@@ -1366,7 +1487,7 @@ export type CancelDocumentRequest = Message<"granary.v1.CancelDocumentRequest"> 
  * Use `create(CancelDocumentRequestSchema)` to create a new message.
  */
 export const CancelDocumentRequestSchema: GenMessage<CancelDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 27);
+  messageDesc(file_granary_v1_document, 30);
 
 /**
  * @generated from message granary.v1.CancelDocumentResponse
@@ -1383,7 +1504,7 @@ export type CancelDocumentResponse = Message<"granary.v1.CancelDocumentResponse"
  * Use `create(CancelDocumentResponseSchema)` to create a new message.
  */
 export const CancelDocumentResponseSchema: GenMessage<CancelDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 28);
+  messageDesc(file_granary_v1_document, 31);
 
 /**
  * @generated from message granary.v1.ReprocessDocumentRequest
@@ -1414,7 +1535,7 @@ export type ReprocessDocumentRequest = Message<"granary.v1.ReprocessDocumentRequ
  * Use `create(ReprocessDocumentRequestSchema)` to create a new message.
  */
 export const ReprocessDocumentRequestSchema: GenMessage<ReprocessDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 29);
+  messageDesc(file_granary_v1_document, 32);
 
 /**
  * @generated from message granary.v1.ReprocessDocumentResponse
@@ -1431,7 +1552,7 @@ export type ReprocessDocumentResponse = Message<"granary.v1.ReprocessDocumentRes
  * Use `create(ReprocessDocumentResponseSchema)` to create a new message.
  */
 export const ReprocessDocumentResponseSchema: GenMessage<ReprocessDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 30);
+  messageDesc(file_granary_v1_document, 33);
 
 /**
  * A chunk of a document.
@@ -1494,7 +1615,7 @@ export type Chunk = Message<"granary.v1.Chunk"> & {
  * Use `create(ChunkSchema)` to create a new message.
  */
 export const ChunkSchema: GenMessage<Chunk> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 31);
+  messageDesc(file_granary_v1_document, 34);
 
 /**
  * @generated from message granary.v1.ListChunksRequest
@@ -1558,7 +1679,7 @@ export type ListChunksRequest = Message<"granary.v1.ListChunksRequest"> & {
  * Use `create(ListChunksRequestSchema)` to create a new message.
  */
 export const ListChunksRequestSchema: GenMessage<ListChunksRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 32);
+  messageDesc(file_granary_v1_document, 35);
 
 /**
  * @generated from message granary.v1.ListChunksResponse
@@ -1596,7 +1717,7 @@ export type ListChunksResponse = Message<"granary.v1.ListChunksResponse"> & {
  * Use `create(ListChunksResponseSchema)` to create a new message.
  */
 export const ListChunksResponseSchema: GenMessage<ListChunksResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 33);
+  messageDesc(file_granary_v1_document, 36);
 
 /**
  * @generated from message granary.v1.GetDocumentTextRequest
@@ -1642,7 +1763,7 @@ export type GetDocumentTextRequest = Message<"granary.v1.GetDocumentTextRequest"
  * Use `create(GetDocumentTextRequestSchema)` to create a new message.
  */
 export const GetDocumentTextRequestSchema: GenMessage<GetDocumentTextRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 34);
+  messageDesc(file_granary_v1_document, 37);
 
 /**
  * @generated from message granary.v1.GetDocumentTextResponse
@@ -1693,7 +1814,7 @@ export type GetDocumentTextResponse = Message<"granary.v1.GetDocumentTextRespons
  * Use `create(GetDocumentTextResponseSchema)` to create a new message.
  */
 export const GetDocumentTextResponseSchema: GenMessage<GetDocumentTextResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 35);
+  messageDesc(file_granary_v1_document, 38);
 
 /**
  * @generated from message granary.v1.DownloadDocumentRequest
@@ -1719,7 +1840,7 @@ export type DownloadDocumentRequest = Message<"granary.v1.DownloadDocumentReques
  * Use `create(DownloadDocumentRequestSchema)` to create a new message.
  */
 export const DownloadDocumentRequestSchema: GenMessage<DownloadDocumentRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 36);
+  messageDesc(file_granary_v1_document, 39);
 
 /**
  * @generated from message granary.v1.DownloadDocumentResponse
@@ -1757,7 +1878,7 @@ export type DownloadDocumentResponse = Message<"granary.v1.DownloadDocumentRespo
  * Use `create(DownloadDocumentResponseSchema)` to create a new message.
  */
 export const DownloadDocumentResponseSchema: GenMessage<DownloadDocumentResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_document, 37);
+  messageDesc(file_granary_v1_document, 40);
 
 /**
  * The processing state of a document version.

@@ -10,6 +10,9 @@ import { nothingSelected } from "./selection";
 const orders = [
   { value: "", label: "Newest first" },
   { value: "oldest", label: "Oldest first" },
+  { value: "name", label: "By name" },
+  { value: "updated desc", label: "Last updated" },
+  { value: "size desc", label: "Largest first" },
 ];
 
 export function Filters({ filter, counts }: { filter: Filter; counts?: Counts }): ReactNode {
@@ -55,7 +58,7 @@ export function Filters({ filter, counts }: { filter: Filter; counts?: Counts })
         <NativeSelect
           aria-label="Sort order"
           data={orders}
-          value={filter.oldestFirst ? "oldest" : ""}
+          value={filter.order}
           onChange={({ target }) => show({ order: target.value })}
         />
       </Group>

@@ -1,6 +1,7 @@
+import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Button, Group, NativeSelect, TextInput } from "@mantine/core";
-import type { MetadataValue } from "@v1/document_pb";
+import { MetadataListSchema, type MetadataValue } from "@v1/document_pb";
 import { type ReactNode, useState } from "react";
 
 const kinds = [
@@ -8,6 +9,7 @@ const kinds = [
   { value: "number", label: "Number" },
   { value: "date", label: "Date" },
   { value: "boolean", label: "Boolean" },
+  { value: "list", label: "List (a, b, c)" },
   { value: "remove", label: "Remove key" },
 ];
 
@@ -40,7 +42,7 @@ function Line({ first }: { first: boolean }): ReactNode {
         <TextInput
           name="value"
           label="Value"
-          type={kind}
+          type={kind === "list" ? "text" : kind}
           step="any"
           maxLength={1024}
           required={kind !== "text"}
@@ -77,6 +79,11 @@ function typed(kind: string, text: string): MetadataValue["value"] {
       return { case: "number", value: Number(text) };
     case "date":
       return { case: "time", value: timestampFromDate(new Date(text)) };
+    case "list": {
+      const items = text.split(",").map((item) => item.trim());
+      const values = items.filter(Boolean).map((item) => ({ value: typed("text", item) }));
+      return { case: "list", value: create(MetadataListSchema, { values }) };
+    }
     case "boolean":
       return { case: "boolean", value: text === "true" };
     default:

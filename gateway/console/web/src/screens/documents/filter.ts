@@ -40,7 +40,9 @@ export interface Filter {
   group: StateGroup;
   states: DocumentState[];
   nameContains: string;
-  oldestFirst: boolean;
+  expression: string;
+  /** Empty for the newest first, "oldest", or an order_by of the API. */
+  order: string;
   /** The same for the same list. */
   key: string;
 }
@@ -50,9 +52,11 @@ export function useFilter(): Filter {
   const state = address.get("state") as StateName;
   const group = groups.find(({ id, states }) => id === state || states.includes(state)) ?? all;
   const nameContains = address.get("q") ?? "";
-  const oldestFirst = address.get("order") === "oldest";
+  const expression = address.get("filter") ?? "";
+  const order = address.get("order") ?? "";
   const states = group.states.map((name) => DocumentState[name]);
-  return { group, states, nameContains, oldestFirst, key: `${group.id} ${oldestFirst} ${nameContains}` };
+  const key = JSON.stringify([group.id, order, nameContains, expression]);
+  return { group, states, nameContains, expression, order, key };
 }
 
 /** The row at the top of the list. */

@@ -25,9 +25,11 @@ const stride = 100;
 const { listDocuments } = DocumentService.method;
 
 async function readRows(kb: string, filter: Filter, skip: number, signal: AbortSignal): Promise<Rows> {
-  const { states, nameContains } = filter;
-  const order = filter.oldestFirst ? ListOrder.OLDEST_FIRST : ListOrder.NEWEST_FIRST;
-  const request = { parent: kb, states, nameContains, order, skip, pageSize: 2 * stride, count: true };
+  const { states, nameContains, expression } = filter;
+  const order = { "": ListOrder.NEWEST_FIRST, oldest: ListOrder.OLDEST_FIRST }[filter.order];
+  const sorted = order === undefined ? { orderBy: filter.order } : { order };
+  const part = { skip, pageSize: 2 * stride, count: true };
+  const request = { parent: kb, states, nameContains, filter: expression, ...sorted, ...part };
   const { documents, stateCounts: counts, revision } = await api(DocumentService).listDocuments(request, { signal });
   return { filter, skip, documents, counts, revision, total: countIn(filter.group, counts) };
 }
