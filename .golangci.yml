@@ -123,8 +123,8 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
-        actors-sitesync:
-          files: ["**/actors/sitesync/*.go", "!$test"]
+        actors-sourcesync:
+          files: ["**/actors/sourcesync/*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
@@ -141,7 +141,7 @@ linters:
         actors-kbgrain:
           files: ["**/actors/kbgrain/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sitesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/internal]
+          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-restore:
           files: ["**/actors/restore/*.go", "!$test"]

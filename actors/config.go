@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/actors/tenantgrain"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/cache"
@@ -43,10 +44,11 @@ type Config struct {
 	NewScratch     func() (unpack.Scratch, error) // temporary files for archives; nil: archives are refused
 	Fetcher        ingest.Fetcher
 	Sites          *site.Crawler
-	Embedder       models.Embedder // default for new knowledge bases
-	LegacyEmbedder models.Embedder // for knowledge bases of its model or of the first release; nil: all use Embedder
-	Cache          *cache.Cache    // nil: nothing is cached
-	Rescorer       models.Rescorer // rescoring model for knowledge bases that use Embedder; nil: none
+	Sources        sourcesync.Sources // the other types of connectors
+	Embedder       models.Embedder    // default for new knowledge bases
+	LegacyEmbedder models.Embedder    // for knowledge bases of its model or of the first release; nil: all use Embedder
+	Cache          *cache.Cache       // nil: nothing is cached
+	Rescorer       models.Rescorer    // rescoring model for knowledge bases that use Embedder; nil: none
 	// LocalModels are offered in addition to Embedder, which must be the built-in model. It may be nil.
 	LocalModels *models.LocalConfig
 	// Indexes limits the memory of all search indexes. Nil means unlimited.

@@ -13,7 +13,7 @@
 //	retrieval    one search
 //	ingest       one run over a document: fetch, parse, chunk, embed
 //	drafts       previews and estimates
-//	sitesync     one sync of a website
+//	sourcesync   one run of a connector
 //	webhook      the delivery of a tenant's events
 //
 //	sched        a node's fair CPU slots and a tenant's concurrency permits

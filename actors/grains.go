@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/actors/sitesync"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/actors/tenantgrain"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
@@ -30,6 +30,7 @@ type Grains struct {
 	permits  *sched.PermitPool
 	pipeline *ingest.Pipeline
 	searcher *retrieval.Searcher
+	syncs    *sourcesync.Config
 	kbs      *kbgrain.Factory
 	tenants  *tenantgrain.Config
 }
@@ -52,11 +53,12 @@ func New(d Config) *Grains {
 		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep})
 	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
 		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, OnSearch: d.OnSearch})
+	g.syncs = &sourcesync.Config{Sources: d.Sources, Crawler: d.Sites, Blobs: d.Blobs, Core: g.core, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger}
 	g.kbs = kbgrain.NewFactory(&kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, TTLStore: d.TTLStore, Files: d.Files,
 		Cache: d.Cache, Indexes: d.Indexes, Models: offered, Permits: g.permits, Pipeline: g.pipeline, Searcher: g.searcher,
 		Drafts: &drafts.Config{TTLStore: d.TTLStore, Blobs: d.Blobs, Chunks: d.Chunks, Pipeline: g.pipeline, Permits: g.permits,
 			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
-		Sites:      &sitesync.Config{Crawler: d.Sites, Blobs: d.Blobs, Asker: d.Asker, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger},
+		Sites:      g.syncs,
 		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
 		Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
 	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,

@@ -46,6 +46,7 @@ type world struct {
 	cache    *cache.Cache
 	unshare  func()
 	web      *web // that its nodes see
+	drive    *drive
 	receiver *receiver
 	setup    setup
 	wakeups  wakeups // that the store has
@@ -94,7 +95,7 @@ func bubble(t *testing.T, s setup, test func(t *testing.T, w *world)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := &world{t: t, disk: disk, points: storagetest.NewMemory(), web: newWeb(), receiver: &receiver{}, setup: s, path: filepath.Join(dir, "granary.db")}
+		w := &world{t: t, disk: disk, points: storagetest.NewMemory(), web: newWeb(), drive: newDrive(), receiver: &receiver{}, setup: s, path: filepath.Join(dir, "granary.db")}
 		defer func() {
 			w.stop()
 			if err := disk.Close(); err != nil {
@@ -143,6 +144,7 @@ func (w *world) start() {
 	if w.setup.outside {
 		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
 	}
+	deps.Sources = w.drive.sources()
 	deps.LocalModels = w.localModels()
 	if w.setup.second {
 		deps.Rescorer = second{f}

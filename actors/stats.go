@@ -3,6 +3,7 @@ package actors
 import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -23,7 +24,8 @@ type Stats struct {
 	Permits sched.PermitStats
 	Slots   sched.SlotStats
 
-	Indexes search.MemoryStats
+	Indexes    search.MemoryStats
+	Connectors sourcesync.Stats
 
 	// Webhook delivery attempts by outcome: accepted, to be retried, or given up.
 	Delivered, Undelivered, GivenUp int64
@@ -38,7 +40,7 @@ func (g *Grains) Stats() Stats {
 		ErasedTenants: t.ErasedTenants, ErasureFailures: k.ErasureFailures + t.ErasureFailures, PurgeFailures: t.PurgeFailures,
 		Ready: k.Ready, Retried: k.Retried, Failed: k.Failed, Queue: k.Queue,
 		Delivered: w.Delivered, Undelivered: w.Undelivered, GivenUp: w.GivenUp,
-		Indexes: g.cfg.Indexes.Stats(), Permits: g.permits.Stats()}
+		Indexes: g.cfg.Indexes.Stats(), Permits: g.permits.Stats(), Connectors: g.syncs.Stats()}
 	if g.cfg.Slots != nil {
 		s.Slots = g.cfg.Slots.Stats()
 	}

@@ -23,6 +23,7 @@ import (
 	"granary.dev/granary/gateway/reference"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/tracing"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -71,6 +72,9 @@ type Config struct {
 	AnswersAtOnce int
 	// Conversations is required with Answers.
 	Conversations Conversations
+
+	// ConnectorTypes are the types of connectors that the grains can run.
+	ConnectorTypes []*v1.ConnectorType
 
 	// Meters counts the calls of tenants; nil: nobody does.
 	Meters Meters
@@ -266,6 +270,7 @@ func (g *Gateway) apiServer() *connect.Server {
 	granaryv1connect.RegisterGroupServiceHandler(s, groups{g})
 	granaryv1connect.RegisterFileServiceHandler(s, files{documents{g}})
 	granaryv1connect.RegisterSiteServiceHandler(s, sites{g})
+	granaryv1connect.RegisterConnectorServiceHandler(s, connectors{g})
 	granaryv1connect.RegisterDraftServiceHandler(s, drafts{documents{g}})
 	granaryv1connect.RegisterQualityServiceHandler(s, qualities{g})
 	granaryv1connect.RegisterSearchServiceHandler(s, searches{g})

@@ -23,6 +23,7 @@ func unaryMethods(t *testing.T) map[string]string {
 	t.Helper()
 	const site = `{"name":"knowledgeBases/handbook/sites/web"}`
 	const hook = `{"name":"webhooks/a"}`
+	const connector, trial = `{"name":"knowledgeBases/handbook/connectors/web"}`, `{"parent":"handbook","connector":{}}`
 	const handbook = `{"knowledgeBase":"handbook"}`
 	const draft, source = `{"name":"knowledgeBases/handbook/drafts/may"}`, `{"name":"knowledgeBases/handbook/drafts/may/sources/1"}`
 	least := map[string]string{
@@ -43,6 +44,9 @@ func unaryMethods(t *testing.T) map[string]string {
 		"CreateSite": `{"parent":"handbook","site":{"address":"https://example.com/"}}`, "GetSite": site, "ListSites": `{"parent":"handbook"}`,
 		"UpdateSite": `{"site":` + site + `,"updateMask":"paused"}`, "DeleteSite": site, "RunSite": site,
 		"ListSiteRuns": `{"parent":"knowledgeBases/handbook/sites/web"}`, "PreviewSite": `{"parent":"handbook","address":"https://example.com/"}`,
+		"ListConnectorTypes": `{}`, "CreateConnector": `{"parent":"handbook","connectorId":"web","connector":{}}`, "GetConnector": connector, "ListConnectors": `{"parent":"handbook"}`,
+		"UpdateConnector": `{"connector":` + connector + `,"updateMask":"paused"}`, "DeleteConnector": connector, "RunConnector": connector,
+		"ListConnectorRuns": `{"parent":"knowledgeBases/handbook/connectors/web"}`, "CheckConnector": trial, "PreviewConnector": trial,
 		"CreateDraft": `{"parent":"handbook"}`, "GetDraft": draft, "ListDrafts": `{"parent":"handbook"}`, "EstimateDraft": draft, "CommitDraft": draft, "DeleteDraft": draft,
 		"AddDraftSource":    `{"parent":"knowledgeBases/handbook/drafts/may","spec":{"knowledgeBase":"handbook"},"text":"x"}`,
 		"RemoveDraftSource": source, "PreviewDraft": source,
@@ -161,6 +165,7 @@ func TestRoles_B1(t *testing.T) {
 		"RevokeApiKey": true, "SetRoleBinding": true, "RemoveRoleBinding": true, "ListRoleBindings": true, "CreateWorkspace": true,
 		"UpdateWorkspace": true, "DeleteWorkspace": true, "ListAuditEvents": true, "GetCheckpoint": true,
 		"CreateWebhook": true, "UpdateWebhook": true, "DeleteWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true, "ResendWebhookDeliveries": true,
+		"CreateConnector": true, "UpdateConnector": true, "DeleteConnector": true, "CheckConnector": true, "PreviewConnector": true,
 		"SetAccessRule": true, "GetAccessRule": true, "ListAccessRules": true, "DeleteAccessRule": true, "ExplainAccess": true,
 		"SetGroup": true, "UpdateGroupMembers": true, "ListGroups": true, "ListGroupMembers": true, "DeleteGroup": true,
 	}
@@ -168,7 +173,7 @@ func TestRoles_B1(t *testing.T) {
 		"CheckKnowledgeBase": true, "CreateKnowledgeBase": true, "UpdateKnowledgeBase": true, "CreateDocument": true, "AppendUpload": true,
 		"DeleteDocument": true, "CancelDocument": true, "ReprocessDocument": true, "UpdateDocument": true, "BatchDeleteDocuments": true, "BatchChangeDocuments": true,
 		"RebuildKnowledgeBase": true, "ControlRebuild": true, "PromoteRebuild": true, "RollBackKnowledgeBase": true, "RestoreKnowledgeBase": true,
-		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true,
+		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true, "RunConnector": true,
 		"CreateDraft": true, "GetDraft": true, "ListDrafts": true, "AddDraftSource": true, "RemoveDraftSource": true, "PreviewDraft": true,
 		"EstimateDraft": true, "CommitDraft": true, "DeleteDraft": true, "ListFeedback": true,
 		"ListUnansweredQuestions": true, "DeleteUnansweredQuestions": true, "ListTestQuestions": true, "SuggestTestQuestions": true,
@@ -197,7 +202,7 @@ func TestRoles_B1(t *testing.T) {
 			}
 			res, out := w.post(token, procedure, body)
 			denied := res.StatusCode == 403 && strings.Contains(out, kb.ReasonPermission)
-			passed := res.StatusCode == 409 || (strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService")) && !denied || (name == "AppendUpload" || name == "WhoAmI" || name == "ListFiles") && res.StatusCode == 200 || name == "GetFile" && res.StatusCode == 404
+			passed := res.StatusCode == 409 || (strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService")) && !denied || (name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") && res.StatusCode == 200 || name == "GetFile" && res.StatusCode == 404
 			if have >= need && !passed || have < need && !denied {
 				t.Errorf("%s as %q: %d %s", name, role, res.StatusCode, out)
 			}

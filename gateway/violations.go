@@ -85,6 +85,8 @@ var patternRules = map[string]string{
 		knowledgeBaseRule + "; a document id must " + documentRule,
 	inKnowledgeBase + `/drafts/` + slugPattern: "must have the form knowledgeBases/{knowledge base}/drafts/{draft}; " +
 		knowledgeBaseRule + "; a draft id must " + slugRule,
+	inKnowledgeBase + `/connectors/` + slugPattern: "must have the form knowledgeBases/{knowledge base}/connectors/{connector}; " +
+		knowledgeBaseRule + "; a connector id must " + slugRule,
 	inKnowledgeBase + `/sites/` + slugPattern: "must have the form knowledgeBases/{knowledge base}/sites/{site}; " +
 		knowledgeBaseRule + "; a site id must " + slugRule,
 	inKnowledgeBase + `/drafts/` + slugPattern + `/sources/[0-9]+`: "must have the form " +

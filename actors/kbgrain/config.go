@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/actors/sitesync"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -42,7 +42,7 @@ type Config struct {
 	Pipeline *ingest.Pipeline
 	Searcher *retrieval.Searcher
 	Drafts   *drafts.Config
-	Sites    *sitesync.Config
+	Sites    *sourcesync.Config
 
 	ReceiptKey    ed25519.PrivateKey // signs erasure receipts
 	NewVectors    string             // where new knowledge bases store vectors, a [kb.Generation.Vectors]

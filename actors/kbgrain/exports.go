@@ -175,7 +175,7 @@ func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDoc
 	out := &nodev1.ExportDocument{CreatedRevision: d.CreatedSeq, Document: shown,
 		Spec: &granaryv1.DocumentSpec{DocumentId: d.ID, DocumentTime: wire.Timestamp(d.Date), DisplayName: d.Name, MediaType: d.MediaType, Metadata: d.Metadata,
 			TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, OnDuplicate: granaryv1.OnDuplicate(d.OnDuplicate)},
-		Source: &nodev1.SourceRef{Blob: d.Source.Blob, SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, Url: d.Source.URL, File: d.Source.File}}
+		Source: &nodev1.SourceRef{Blob: d.Source.Blob, SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, Url: d.Link(), File: d.Source.File}}
 	if d.Chunking != nil {
 		out.Spec.Chunking = wire.ConfigProto(kb.Config{Chunking: *d.Chunking}).GetChunking()
 	}

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/sched"
-	"granary.dev/granary/actors/sitesync"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -107,7 +107,7 @@ func (g *kbGrain) receiveForWork(ctx actor.Context, w *kbWork) {
 		w.watchers.end(m.watcher)
 	case *revisionWaiter:
 		w.revisions.expire(m, g.Committed())
-	case *sitesync.Result:
+	case *sourcesync.Result:
 		w.sites.finish(m)
 	}
 }

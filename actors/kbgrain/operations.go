@@ -108,6 +108,18 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_RunSite]():      {kindWrite, noUse, decided((*kbGrain).decideRunSite)},
 	key[nodev1.KnowledgeBaseCall_MoveDocument](): {kindWrite, noUse, decided((*kbGrain).decideMoveDocument)},
 
+	// Connectors
+	key[nodev1.KnowledgeBaseCall_GetConnector]():      {kindRead, noUse, fromState(getConnector)},
+	key[nodev1.KnowledgeBaseCall_ListConnectors]():    {kindRead, noUse, ifExists(fromState(listConnectors))},
+	key[nodev1.KnowledgeBaseCall_ListConnectorRuns](): {kindRead, noUse, fromState(listConnectorRuns)},
+	key[nodev1.KnowledgeBaseCall_CheckConnector]():    {kindRead, noUse, ifExists(checkConnector)},
+	key[nodev1.KnowledgeBaseCall_PreviewConnector]():  {kindRead, noUse, ifExists(previewConnector)},
+	key[nodev1.KnowledgeBaseCall_CreateConnector]():   {kindWrite, noUse, checkedChange(createConnector)},
+	key[nodev1.KnowledgeBaseCall_UpdateConnector]():   {kindWrite, noUse, checkedChange(updateConnector)},
+	key[nodev1.KnowledgeBaseCall_DeleteConnector]():   {kindWrite, noUse, decided(decideDeleteConnector)},
+	key[nodev1.KnowledgeBaseCall_RunConnector]():      {kindWrite, noUse, decided(decideRunConnector)},
+	key[nodev1.KnowledgeBaseCall_SyncItem]():          {kindWrite, noUse, decided(decideSyncItem)},
+
 	// Drafts
 	key[nodev1.KnowledgeBaseCall_GetDraft]():          {kindRead, noUse, draftAccess((*kbGrain).getDraft)},
 	key[nodev1.KnowledgeBaseCall_ListDrafts]():        {kindRead, noUse, draftAccess((*kbGrain).listDrafts)},

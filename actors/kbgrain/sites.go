@@ -1,7 +1,6 @@
 package kbgrain
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -9,7 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/actors/sitesync"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -18,13 +17,13 @@ import (
 // maxSiteSyncs is how many sites a knowledge base syncs at a time.
 const maxSiteSyncs = 4
 
-// siteSyncs runs the syncs of a knowledge base's websites.
+// siteSyncs runs the syncs of a knowledge base's connectors, including its websites.
 type siteSyncs struct {
 	part
 	host     recorder
 	settings *tenantSettings
 
-	running map[string]*sitesync.Run // by site id
+	running map[string]*sourcesync.Run // by site id
 }
 
 // syncSites starts the syncs that are due, and those that an earlier activation left. It creates a kbWork only
@@ -66,7 +65,7 @@ func (s *siteSyncs) startAll(due []kb.Event) {
 func (s *siteSyncs) start(site *kb.Site, run *kb.SiteRun) {
 	r := s.newRun(site, run)
 	if s.running == nil {
-		s.running = make(map[string]*sitesync.Run)
+		s.running = make(map[string]*sourcesync.Run)
 	}
 	s.running[site.ID] = r
 	s.AfterCommitted(func(err error) {
@@ -76,8 +75,8 @@ func (s *siteSyncs) start(site *kb.Site, run *kb.SiteRun) {
 	})
 }
 
-func (s *siteSyncs) newRun(site *kb.Site, run *kb.SiteRun) *sitesync.Run {
-	return sitesync.NewRun(s.tasks.context(), s.cfg.Sites, s.ID(), s.kb, site, run, s.Tell)
+func (s *siteSyncs) newRun(site *kb.Site, run *kb.SiteRun) *sourcesync.Run {
+	return sourcesync.NewRun(s.tasks.context(), s.cfg.Sites, s.ID(), s.kb, site, run, s.Tell)
 }
 
 // stop cancels a site's sync. If the site still exists, the sync later restarts from the beginning.
@@ -95,7 +94,7 @@ func (s *siteSyncs) stopAll() {
 }
 
 // finish records the result of a sync.
-func (s *siteSyncs) finish(m *sitesync.Result) {
+func (s *siteSyncs) finish(m *sourcesync.Result) {
 	id := m.Run.Site.ID
 	if s.running[id] != m.Run {
 		return
@@ -104,8 +103,9 @@ func (s *siteSyncs) finish(m *sitesync.Result) {
 	if !s.CanDecide() {
 		return
 	}
-	if events, err := s.kb.EndSiteRun(id, m.Run.Number, m.Gone, m.SiteResult); err == nil {
+	if events, err := s.kb.EndConnectorRun(id, m.Run.Number, m.Gone, m.SiteResult, m.Checkpoint); err == nil {
 		s.recordInBatches(events)
+		s.cfg.Sites.CountRun(s.ID(), s.kb.Site(id))
 	}
 }
 
@@ -119,6 +119,25 @@ func (s *siteSyncs) recordInBatches(events []kb.Event) {
 	for batch := range slices.Chunk(events, grain.MaxBatchEvents) {
 		s.host.record(batch, nil)
 	}
+}
+
+// decideDelete removes a connector. It deletes its documents first, if requested, so that they never outlive it.
+func (s *siteSyncs) decideDelete(id string, documents bool, by string) (decision, error) {
+	events, err := s.kb.DeleteSite(id, documents)
+	if err != nil {
+		return decision{}, err
+	}
+	setRequester(events, by)
+	last := len(events) - 1
+	s.recordInBatches(events[:last])
+	s.stop(id)
+	return decision{events: events[last:], reply: wire.DoneReply}, nil
+}
+
+// isRunning reports whether attempt is the current start of a connector's run.
+func (s *siteSyncs) isRunning(id, attempt string) bool {
+	r := s.running[id]
+	return r != nil && r.Attempt == attempt
 }
 
 // progress returns how many pages a site's running sync has listed and finished.
@@ -146,24 +165,21 @@ func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 	return decision{events: events, reply: g.siteReply(id)}, err
 }
 
-// decideDeleteSite deletes the site's documents first, if requested, so that they never outlive the site.
 func (g *kbGrain) decideDeleteSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetDeleteSite()
-	id := wire.ResourceID(r.GetName())
-	events, err := g.kb.DeleteSite(id, r.GetDeleteDocuments())
+	site, err := g.kb.FindSite(wire.ResourceID(r.GetName()))
 	if err != nil {
 		return decision{}, err
 	}
-	setRequester(events, m.GetHeader().GetPrincipal())
-	last := len(events) - 1
-	g.work.sites.recordInBatches(events[:last])
-	g.work.sites.stop(id)
-	return decision{events: events[last:], reply: wire.DoneReply}, nil
+	return g.work.sites.decideDelete(site.ID, r.GetDeleteDocuments(), m.GetHeader().GetPrincipal())
 }
 
 func (g *kbGrain) decideRunSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRunSite()
 	id := wire.ResourceID(r.GetName())
+	if _, err := g.kb.FindSite(id); err != nil {
+		return decision{}, err
+	}
 	events, err := g.kb.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Site(id).Last())}}
@@ -188,7 +204,9 @@ func (g *kbGrain) getSite(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseRepl
 func (g *kbGrain) listSites(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	out := &granaryv1.ListSitesResponse{}
 	for _, s := range g.kb.Sites() {
-		out.Sites = append(out.Sites, g.siteProto(s))
+		if s.IsWebsite() {
+			out.Sites = append(out.Sites, g.siteProto(s))
+		}
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Sites{Sites: out}}
 }
@@ -213,16 +231,11 @@ func (g *kbGrain) previewSite(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, wire.ErrorReply(err))
 		return
 	}
-	run, revision := g.ensureWork().sites.newRun(&s, &kb.SiteRun{}), g.Committed()
-	g.ensureWork().tasks.run(func(ctx context.Context) error {
-		defer run.Cancel()
-		defer context.AfterFunc(c.Context(), run.Cancel)()
-		defer context.AfterFunc(ctx, run.Cancel)()
-		reply := run.Preview()
-		reply.Revision = revision
-		c.Reply(reply, c.Context().Err())
-		return nil
-	}, func(error) {})
+	previewSource(g, c, &s, func(p *granaryv1.PreviewConnectorResponse) *nodev1.KnowledgeBaseReply {
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SitePreview{SitePreview: &granaryv1.PreviewSiteResponse{
+			NewCount: p.GetNewCount(), KnownCount: p.GetChangedCount(), GoneCount: p.GetDeletedCount(), ForbiddenCount: p.GetSkippedCount(),
+			NeedsForce: p.GetNeedsForce(), Notes: p.GetNotes(), NewPages: p.GetNewPaths(), GonePages: p.GetDeletedPaths()}}}
+	})
 }
 
 func siteOf(s *granaryv1.Site) kb.Site {

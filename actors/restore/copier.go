@@ -176,7 +176,9 @@ func (c *copier) closingEvents() []kb.Event {
 	var events []kb.Event
 	for _, s := range c.state.Sites() {
 		if s.Every > 0 && !s.Paused {
-			pause, _ := c.state.UpdateSite(s.ID, kb.Site{Paused: true}, []string{"paused"}) // the site exists and is valid
+			paused := *s
+			paused.Paused = true
+			pause, _ := c.state.UpdateConnector(paused) // the connector exists and is valid
 			events = append(events, pause...)
 			c.warn("%s: the scheduled sync of site %s is paused.", c.state.ID(), s.ID)
 		}

@@ -117,6 +117,14 @@ groups:
           summary: "{{ $labels.instance }} has no recent backup."
           runbook_url: docs/runbooks/backup-stale.md
 
+      - alert: GranaryConnectorFailing
+        expr: increase(granary_connector_repeated_failures_total[6h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A connector on {{ $labels.instance }} has failed three runs in a row."
+          runbook_url: docs/runbooks/connector-failing.md
+
       - alert: GranaryErasureFailing
         expr: increase(granary_erasure_failures_total[15m]) > 5
         for: 15m

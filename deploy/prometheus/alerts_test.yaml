@@ -23,6 +23,7 @@ tests:
       - {series: 'granary_journal_broken_chains_total{job="granary", instance="n1"}', values: '1x60'}
       - {series: 'granary_encryption_failures_total{job="granary", instance="n1", cause="keys"}', values: '2x60'}
       - {series: 'granary_erasure_failures_total{job="granary", instance="n1", target="tenant"}', values: '0+0.2x60'}
+      - {series: 'granary_connector_repeated_failures_total{job="granary", instance="n1"}', values: '2x60'}
       - {series: 'granary_api_requests_total{job="granary", instance="n1", method="m", code="ok"}', values: '0+97x60'}
       - {series: 'granary_api_requests_total{job="granary", instance="n1", method="m", code="unauthenticated"}', values: '0+500x60'}
       - {series: 'granary_api_requests_total{job="granary", instance="n1", method="m", code="unavailable"}', values: '0+3x60'}
@@ -54,6 +55,7 @@ tests:
       - {eval_time: 30m, alertname: GranaryAuditContradicted, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryChainBroken, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryEncryptionFailed, exp_alerts: []}
+      - {eval_time: 50m, alertname: GranaryConnectorFailing, exp_alerts: []}
       - {eval_time: 50m, alertname: GranaryErasureFailing, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryErrorRateHigh, exp_alerts: []}
       - {eval_time: 30m, alertname: GranaryAnswersSlow, exp_alerts: []}
@@ -111,6 +113,7 @@ tests:
       - {series: 'granary_audit_backlog_limit_bytes{job="granary", instance="n1"}', values: '1024x60'}
       - {series: 'granary_audit_lag_seconds{job="granary", instance="n2"}', values: '0+60x60'}
       - {series: 'granary_erasure_failures_total{job="granary", instance="n1", target="tenant"}', values: '0+12x60'}
+      - {series: 'granary_connector_repeated_failures_total{job="granary", instance="n1"}', values: '0x10 1x50'}
       - {series: 'up{job="granary", instance="n1"}', values: '1x10 0x50'}
       - {series: 'granary_disk_full{job="granary", instance="n1"}', values: '0x10 1x50'}
       - {series: 'granary_cluster_rewind_reports{job="granary", instance="n1"}', values: '0x10 1x50'}
@@ -163,6 +166,12 @@ tests:
             exp_annotations: {summary: 'Audit records on n1 are not reaching the database fast enough.', runbook_url: docs/runbooks/audit-backlog.md}
           - exp_labels: {job: granary, instance: n2, severity: warning}
             exp_annotations: {summary: 'Audit records on n2 are not reaching the database fast enough.', runbook_url: docs/runbooks/audit-backlog.md}
+      - {eval_time: 10m, alertname: GranaryConnectorFailing, exp_alerts: []}
+      - eval_time: 32m
+        alertname: GranaryConnectorFailing
+        exp_alerts:
+          - exp_labels: {job: granary, instance: n1, severity: warning}
+            exp_annotations: {summary: 'A connector on n1 has failed three runs in a row.', runbook_url: docs/runbooks/connector-failing.md}
       - {eval_time: 10m, alertname: GranaryErasureFailing, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryErasureFailing

@@ -22,7 +22,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 	out := &granaryv1.Document{
 		Name: DocumentName(kbID, d.ID), DisplayName: d.Name, Version: d.Version, State: granaryv1.DocumentState(d.State),
 		MediaType: cmp.Or(d.Content.MediaType, d.MediaType), Language: d.Content.Language, Title: d.Content.Title,
-		SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, SourceUrl: d.Source.URL, Pages: int32(d.Content.Pages),
+		SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, SourceUrl: d.Link(), Pages: int32(d.Content.Pages),
 		ChunkCount: int32(d.Chunked), Attempts: int32(d.Runs), Error: DocumentErrorProto(d.Error, d.RetryAt),
 		Metadata: d.Metadata, TypedMetadata: TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, Warnings: d.Content.Warnings, CreateTime: Timestamp(d.Created), UpdateTime: Timestamp(d.Updated),
 		Revision: d.UpdatedSeq, Unchanged: d.Unchanged, Batch: d.Batch, DocumentTime: Timestamp(d.OwnDate(&d.Content)),
@@ -31,6 +31,9 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		out.Access = &granaryv1.AccessRule{Id: d.Rule}
 	}
 	if d.Site != "" {
+		out.Connector = ConnectorName(kbID, d.Site)
+	}
+	if d.Site != "" && d.Item == nil {
 		out.Site = SiteName(kbID, d.Site)
 	}
 	if d.Source.File != "" {

@@ -74,6 +74,9 @@ func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 		if e.Access != nil {
 			setDetails(out, "access_rule", e.Access.ID)
 		}
+	case *kb.DocumentSynced:
+		setDocument(out, kbID, e.ID, 0, kb.StateNone)
+		setDetails(out, "site", e.Site, "source_url", e.Item.Link)
 	case *kb.DocumentCancelled:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateCancelled)
 	case *kb.DocumentDeleteRequested:

@@ -36,6 +36,9 @@ func KBName(id string) string { return "knowledgeBases/" + id }
 // DocumentName returns the resource name of a document.
 func DocumentName(kbID, id string) string { return KBName(kbID) + "/documents/" + id }
 
+// ConnectorName returns the resource name of a connector.
+func ConnectorName(kbID, id string) string { return KBName(kbID) + "/connectors/" + id }
+
 // SiteName returns the resource name of a website.
 func SiteName(kbID, id string) string { return KBName(kbID) + "/sites/" + id }
 

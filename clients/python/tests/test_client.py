@@ -10,7 +10,7 @@ from pathlib import Path
 from granary_client import Granary, GranaryError, errors, v1
 from granary_client._sources import NO_TEXT, escape, is_skipped, normalize, stable_id
 
-from .server import async_granary, fail, granary
+from .server import WIRE, async_granary, fail, granary
 
 NAMES = Path(__file__).parents[3] / "client" / "sources" / "testdata" / "names.json"
 
@@ -168,6 +168,19 @@ class Client(unittest.TestCase):
                 break
         self.assertEqual(revisions, [1, 2, 3, 4])
         self.assertEqual(next(kb.watch(resume_token=event.resume_token)).revision, 5)
+
+    def test_connectors_are_checked_and_run_k6(self) -> None:
+        kb = self.granary.create_kb("connected")
+        settings = {"url": WIRE}  # a private address, which the server refuses
+        with self.assertRaises(GranaryError) as refused:
+            kb.create_connector("files", "webdav", settings)
+        self.assertEqual(refused.exception.reason, "CONNECTOR_ADDRESS_WRONG")
+        connector = v1.Connector(type="webdav", settings=settings)
+        self.granary.api.connector.create_connector(
+            v1.CreateConnectorRequest(parent=kb.id, connector_id="files", connector=connector, skip_check=True)
+        )
+        run = kb.run_connector("files")
+        self.assertEqual(run.error and run.error.reason, "CONNECTOR_ADDRESS_WRONG")
 
     def test_asyncio_has_the_same(self) -> None:
         async def run() -> None:

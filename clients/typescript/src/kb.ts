@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type AccessOptions, accessOf } from "./access.js";
 import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
 import type { Granary } from "./client.js";
@@ -12,10 +13,14 @@ import {
   Unauthenticated,
   Unavailable,
 } from "./errors.js";
+import { sleep } from "./retry.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
 import { type AddOptions, describe, type Item, itemsOf, type OwnChunk, type Source } from "./sources.js";
 import {
   AccessRuleService,
+  type Connector,
+  type ConnectorRun,
+  ConnectorService,
   type Document,
   DocumentService,
   DocumentState,
@@ -244,6 +249,41 @@ export class KnowledgeBase {
   /** Explains why a user can or cannot see a document. It requires the admin role. */
   explainAccess(id: string, user: string, groups: string[] = []): Promise<ExplainAccessResponse> {
     return this.granary.service(AccessRuleService).explainAccess({ document: this.name(id), asUser: { user, groups } });
+  }
+
+  /** Tests the connection to a source and adds a connector for it. It requires the admin role. */
+  async createConnector(
+    id: string,
+    type: string,
+    settings: Record<string, string>,
+    options: { include?: string[]; exclude?: string[]; everyMs?: number } = {},
+  ): Promise<Connector> {
+    const { include = [], exclude = [], everyMs = 0 } = options;
+    const created = await this.granary.service(ConnectorService).createConnector({
+      parent: this.id,
+      connectorId: id,
+      connector: { type, settings, include, exclude, interval: durationFromMs(everyMs) },
+    });
+    return created.connector as Connector;
+  }
+
+  /**
+   * Syncs a connector, and returns the run once it has ended. Check its `error` and `failedCount`. Its documents may
+   * still be processing. `force` confirms the deletion of most documents.
+   */
+  async runConnector(id: string, options: { force?: boolean; signal?: AbortSignal } = {}): Promise<ConnectorRun> {
+    const service = this.granary.service(ConnectorService);
+    const name = `knowledgeBases/${this.id}/connectors/${id}`;
+    let { run } = await service.runConnector({ name, force: options.force ?? false });
+    while (run && !run.endTime) {
+      const { number } = run;
+      await sleep(500, options.signal);
+      run = (await service.listConnectorRuns({ parent: name })).runs.find((other) => other.number === number);
+    }
+    if (!run) {
+      throw new NotFound(`The run is no longer in the history of ${name}.`, { reason: "CONNECTOR_NOT_FOUND" });
+    }
+    return run;
   }
 
   /** Returns the extracted text of a document. */

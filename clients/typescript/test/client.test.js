@@ -15,7 +15,7 @@ import {
   Unauthenticated,
   Unavailable,
 } from "granary-client";
-import { DocumentState, TenantService } from "granary-client/v1";
+import { ConnectorService, DocumentState, TenantService } from "granary-client/v1";
 import { filesOf as filesOnDisk, stableId } from "../dist/files.js";
 import { escapePath, hidden, noText } from "../dist/names.js";
 import { filesOf } from "../dist/no-files.js";
@@ -162,6 +162,16 @@ test("one broken document does not stop the others", async () => {
     return true;
   });
   await assert.rejects(kb.add(join(folder, "broken.docx"), { wait: true }), ProcessingFailed);
+});
+
+test("K6: connectors are checked and run", async () => {
+  const kb = await granary.createKb("js-connected");
+  const settings = { url: server }; // a private address, which the server refuses
+  await assert.rejects(kb.createConnector("files", "webdav", settings), { reason: "CONNECTOR_ADDRESS_WRONG" });
+  await granary
+    .service(ConnectorService)
+    .createConnector({ parent: kb.id, connectorId: "files", connector: { type: "webdav", settings }, skipCheck: true });
+  assert.equal((await kb.runConnector("files")).error.reason, "CONNECTOR_ADDRESS_WRONG");
 });
 
 test("a lost answer is asked for again, and the change made once", async () => {

@@ -64,6 +64,7 @@ type session struct {
 	docs    granaryv1connect.DocumentServiceClient
 	files   granaryv1connect.FileServiceClient
 	sites   granaryv1connect.SiteServiceClient
+	sources granaryv1connect.ConnectorServiceClient
 	drafts  granaryv1connect.DraftServiceClient
 	search  granaryv1connect.SearchServiceClient
 	answers granaryv1connect.AskServiceClient
@@ -145,6 +146,7 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	s.kbs = granaryv1connect.NewKnowledgeBaseServiceClient(client)
 	s.docs = granaryv1connect.NewDocumentServiceClient(client)
 	s.sites = granaryv1connect.NewSiteServiceClient(client)
+	s.sources = granaryv1connect.NewConnectorServiceClient(client)
 	s.drafts = granaryv1connect.NewDraftServiceClient(client)
 	s.search = granaryv1connect.NewSearchServiceClient(client)
 	s.answers = granaryv1connect.NewAskServiceClient(client)

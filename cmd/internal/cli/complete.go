@@ -128,6 +128,8 @@ func listerOf(kind string) (lister, credential) {
 		return draftNames, tenantCredential()
 	case "SITE":
 		return siteNames, tenantCredential()
+	case "CONNECTOR":
+		return connectorNames, tenantCredential()
 	case "WORKSPACE":
 		return workspaceNames, tenantCredential()
 	case "KEY":

@@ -143,7 +143,7 @@ binary is both the server and its command-line client.`,
   granary doc add handbook ./docs --wait # index a folder
   granary search handbook "how do I take parental leave"`,
 	})
-	root.AddCommand(a.kbCommand(), a.docCommand(), a.fileCommand(), a.draftCommand(), a.syncCommand(), a.siteCommand(), a.watchCommand(), a.searchCommand(), a.suggestCommand(), a.facetsCommand(), a.askCommand(), a.feedbackCommand(), a.mcpCommand(),
+	root.AddCommand(a.kbCommand(), a.docCommand(), a.fileCommand(), a.draftCommand(), a.syncCommand(), a.siteCommand(), a.connectorCommand(), a.watchCommand(), a.searchCommand(), a.suggestCommand(), a.facetsCommand(), a.askCommand(), a.feedbackCommand(), a.mcpCommand(),
 		a.tenantCommand(), a.usageCommand(), a.receiptCommand(), a.workspaceCommand(), a.keyCommand(), a.roleCommand(), a.webhookCommand(),
 		a.ruleCommand(), a.groupCommand(),
 		a.loginCommand(), a.logoutCommand(), a.whoamiCommand(),
@@ -183,7 +183,7 @@ func nameList(names []string) string { return "\n\n  " + strings.Join(names, "\n
 // arrange groups the commands on the first help page by what people want to do.
 func arrange(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
-		{"Knowledge bases and documents:", "kb doc file draft sync site watch"}, {"Search:", "search ask feedback mcp"},
+		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
 		{"Tenant administration:", "tenant usage workspace role group rule key webhook audit receipt"},
 		{"Server and cluster:", "serve ready cluster backup token cert master-key model"},

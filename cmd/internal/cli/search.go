@@ -114,6 +114,11 @@ func (o *output) hitBlocks(hits []*granaryv1.Hit, explain bool) error {
 		if err := o.printf("   %s\n", o.paint(dim, strings.Join(hitPlace(h), " · "))); err != nil {
 			return err
 		}
+		if link := oneLine(h.GetSourceUrl()); link != "" && link != hitName(h) {
+			if err := o.printf("   %s\n", o.paint(dim, link)); err != nil {
+				return err
+			}
+		}
 		if explain {
 			if err := o.printf("   %s\n", o.paint(dim, partsText(h.GetParts()))); err != nil {
 				return err

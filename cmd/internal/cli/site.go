@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -71,8 +72,15 @@ func (a *app) siteList() *cobra.Command {
 	}
 }
 
-// documents counts what a site brought.
-func documents(site *granaryv1.Site) (n int64) {
+// syncedSource is a site or a connector.
+type syncedSource interface {
+	GetDocumentCounts() map[string]int64
+	GetInterval() *durationpb.Duration
+	GetPaused() bool
+}
+
+// documents counts the documents of a source.
+func documents(site syncedSource) (n int64) {
 	for _, count := range site.GetDocumentCounts() {
 		n += count
 	}
@@ -80,7 +88,7 @@ func documents(site *granaryv1.Site) (n int64) {
 }
 
 // schedule says when a site is compared.
-func schedule(site *granaryv1.Site) string {
+func schedule(site syncedSource) string {
 	switch {
 	case site.GetInterval().AsDuration() == 0:
 		return "-"
@@ -92,15 +100,27 @@ func schedule(site *granaryv1.Site) string {
 
 // outcome is how a run went, in a word.
 func outcome(run *granaryv1.SiteRun) string {
-	switch {
-	case run == nil:
+	if run == nil {
 		return "-"
+	}
+	return runOutcome(run, "page")
+}
+
+// syncRun is a run of a site or a connector.
+type syncRun interface {
+	GetEndTime() *timestamppb.Timestamp
+	GetError() *granaryv1.DocumentError
+	GetFailedCount() int32
+}
+
+func runOutcome(run syncRun, noun string) string {
+	switch {
 	case run.GetEndTime() == nil:
 		return "running"
 	case run.GetError() != nil:
 		return run.GetError().GetReason()
 	case run.GetFailedCount() > 0:
-		return plural(int(run.GetFailedCount()), "page") + " failed"
+		return plural(int(run.GetFailedCount()), noun) + " failed"
 	}
 	return "ok"
 }

@@ -145,7 +145,10 @@ func (y *siteSync) wait(ctx context.Context, name string, number int64) error {
 	if err := y.out.show(run, nil, func() error { return y.out.siteRun(run) }); err != nil {
 		return err
 	}
-	failed, err := y.processed(ctx, name)
+	failed, err := y.session.awaitSourceDocuments(ctx, func(ctx context.Context) (map[string]int64, error) {
+		res, err := call(ctx, y.session, y.session.sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
+		return res.GetSite().GetDocumentCounts(), err
+	})
 	switch {
 	case err != nil:
 		return err
@@ -187,24 +190,24 @@ func (y *siteSync) ended(ctx context.Context, name string, number int64) (*grana
 	}
 }
 
-// processed waits until no document of the site is being processed, and counts those that failed.
-func (y *siteSync) processed(ctx context.Context, name string) (failed int64, err error) {
+// awaitSourceDocuments waits until no document of a source is being processed, and counts those that failed.
+func (s *session) awaitSourceDocuments(ctx context.Context, countByState func(context.Context) (map[string]int64, error)) (failed int64, err error) {
 	for {
-		var res *granaryv1.GetSiteResponse
-		if err := y.session.retry(ctx, func(ctx context.Context) (err error) {
-			res, err = call(ctx, y.session, y.session.sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
+		var counts map[string]int64
+		if err := s.retry(ctx, func(ctx context.Context) (err error) {
+			counts, err = countByState(ctx)
 			return err
 		}); err != nil {
 			return 0, err
 		}
 		pending := false
-		for state, n := range res.GetSite().GetDocumentCounts() {
+		for state, n := range counts {
 			pending = pending || n > 0 && !terminal(granaryv1.DocumentState(granaryv1.DocumentState_value["DOCUMENT_STATE_"+state]))
 		}
 		if !pending {
-			return res.GetSite().GetDocumentCounts()["FAILED"], nil
+			return counts["FAILED"], nil
 		}
-		if err := y.session.sleep(ctx, siteLook); err != nil {
+		if err := s.sleep(ctx, siteLook); err != nil {
 			return 0, err
 		}
 	}

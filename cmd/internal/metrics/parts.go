@@ -93,6 +93,15 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 		split[s]{"delivered", func(s s) int64 { return s.Delivered }},
 		split[s]{"retried", func(s s) int64 { return s.Undelivered }},
 		split[s]{"given_up", func(s s) int64 { return s.GivenUp }})...)
+	fields = append(fields, by("granary_connector_runs_total", "Finished runs of connectors and websites: complete, partial (some items failed), failed.",
+		"outcome", prometheus.CounterValue,
+		split[s]{"complete", func(s s) int64 { return s.Connectors.Complete }},
+		split[s]{"partial", func(s s) int64 { return s.Connectors.Partial }},
+		split[s]{"failed", func(s s) int64 { return s.Connectors.Failed }})...)
+	fields = append(fields,
+		counter("granary_connector_repeated_failures_total", "Failed runs of connectors whose two previous runs failed too.", func(s s) int64 { return s.Connectors.Failing }),
+		counter("granary_connector_item_failures_total", "Items that a connector could not sync.", func(s s) int64 { return s.Connectors.FailedItems }),
+		counter("granary_connector_throttled_total", "Responses of sources other than websites with the status 429 or 503.", func(s s) int64 { return s.Connectors.Throttled }))
 	fields = append(fields, by("granary_erasures_total", "Completed erasures: document, knowledge_base, tenant.", "target", prometheus.CounterValue,
 		split[s]{"document", func(s s) int64 { return s.ErasedDocuments }},
 		split[s]{"knowledge_base", func(s s) int64 { return s.ErasedKnowledgeBases }},

@@ -48,6 +48,8 @@ func repeatable(m proto.Message) bool {
 			*nodev1.KnowledgeBaseCall_BatchChange, *nodev1.KnowledgeBaseCall_Restore,
 			*nodev1.KnowledgeBaseCall_BatchDelete, *nodev1.KnowledgeBaseCall_AddDocuments, *nodev1.KnowledgeBaseCall_CreateSite, *nodev1.KnowledgeBaseCall_UpdateSite,
 			*nodev1.KnowledgeBaseCall_DeleteSite, *nodev1.KnowledgeBaseCall_RunSite, *nodev1.KnowledgeBaseCall_MoveDocument, *nodev1.KnowledgeBaseCall_GiveFeedback,
+			*nodev1.KnowledgeBaseCall_CreateConnector, *nodev1.KnowledgeBaseCall_UpdateConnector, *nodev1.KnowledgeBaseCall_DeleteConnector,
+			*nodev1.KnowledgeBaseCall_RunConnector, *nodev1.KnowledgeBaseCall_SyncItem,
 			*nodev1.KnowledgeBaseCall_SetTestQuestions, *nodev1.KnowledgeBaseCall_RecordTestRun,
 			*nodev1.KnowledgeBaseCall_Rebuild, *nodev1.KnowledgeBaseCall_ControlRebuild, *nodev1.KnowledgeBaseCall_PromoteRebuild, *nodev1.KnowledgeBaseCall_RollBack:
 			return m.GetHeader().GetIdempotencyKey() != ""

@@ -126,6 +126,25 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"DownloadFile": one(func(m *matrix) proto.Message { return &granaryv1.DownloadFileRequest{Name: m.file} }),
 	"DeleteFile":   one(func(m *matrix) proto.Message { return &granaryv1.DeleteFileRequest{Name: m.file} }),
 
+	"ListConnectorTypes": one(func(*matrix) proto.Message { return &granaryv1.ListConnectorTypesRequest{} }),
+	"CreateConnector": one(func(m *matrix) proto.Message {
+		return &granaryv1.CreateConnectorRequest{Parent: m.name(), ConnectorId: "files", SkipCheck: true,
+			Connector: &granaryv1.Connector{Type: "webdav", Settings: map[string]string{"url": m.site + "/files"}}}
+	}),
+	"GetConnector":      one(func(m *matrix) proto.Message { return &granaryv1.GetConnectorRequest{Name: m.connectorName()} }),
+	"ListConnectors":    one(func(m *matrix) proto.Message { return &granaryv1.ListConnectorsRequest{Parent: m.name()} }),
+	"ListConnectorRuns": one(func(m *matrix) proto.Message { return &granaryv1.ListConnectorRunsRequest{Parent: m.connectorName()} }),
+	"UpdateConnector": one(func(m *matrix) proto.Message {
+		return &granaryv1.UpdateConnectorRequest{Connector: &granaryv1.Connector{Name: m.connectorName(), Paused: true}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"paused"}}}
+	}),
+	"DeleteConnector": one(func(m *matrix) proto.Message { return &granaryv1.DeleteConnectorRequest{Name: m.connectorName()} }),
+	"RunConnector":    one(func(m *matrix) proto.Message { return &granaryv1.RunConnectorRequest{Name: m.connectorName()} }),
+	"CheckConnector": one(func(m *matrix) proto.Message {
+		return &granaryv1.CheckConnectorRequest{Parent: m.name(), Connector: &granaryv1.Connector{Name: m.connectorName()}}
+	}),
+	"PreviewConnector": one(func(m *matrix) proto.Message {
+		return &granaryv1.PreviewConnectorRequest{Parent: m.name(), Connector: &granaryv1.Connector{Name: m.connectorName()}}
+	}),
 	"CreateSite": one(func(m *matrix) proto.Message {
 		return &granaryv1.CreateSiteRequest{Parent: m.name(), Site: &granaryv1.Site{Address: m.site + "/new"}}
 	}),
@@ -353,6 +372,9 @@ func (m *matrix) name() string { return "knowledgeBases/" + m.kb }
 
 // siteName is the resource name of acme's site.
 func (m *matrix) siteName() string { return m.name() + "/sites/web" }
+
+// connectorName is the name of the same site as a connector.
+func (m *matrix) connectorName() string { return m.name() + "/connectors/web" }
 
 // draftName is the resource name of a draft of acme's.
 func (m *matrix) draftName(id string) string { return m.name() + "/drafts/" + id }

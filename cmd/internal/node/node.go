@@ -23,6 +23,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
@@ -35,6 +36,7 @@ import (
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/connector/registry"
 	"granary.dev/granary/internal/domain/journal/trail"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -184,6 +186,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	if err := n.openWebhookSender(ctx); err != nil {
 		return err
 	}
+	deps.Sources = sourcesync.Sources{Types: registry.Types(), NewClient: fetch.Client, MaxBytes: fetch.MaxBytes()}
 	deps.WebhookSender = n.webhooks
 	deps.OnLongLoad, deps.Paused = growing, n.pause.isPaused
 	if deps.Indexes, err = n.capIndexes(); err != nil {
@@ -348,7 +351,8 @@ func (n *Node) startGateway(ctx context.Context) error {
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
 		MultiSearcher:    n.grains.MultiSearcher(),
 		CheckScopeFilter: checkScopeFilter, AccessTimeout: n.cfg.Doubles.AccessTimeout, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
-		Audit: n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
+		ConnectorTypes: (&sourcesync.Sources{Types: registry.Types()}).DescribeTypes(),
+		Audit:          n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
 		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),
 		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Writable: n.writable, Full: n.full})
 	if err != nil {

@@ -22,6 +22,7 @@ type (
 	DocumentAccessChanged struct {
 		ID     string      `json:"id"`
 		Access *AccessRule `json:"access,omitempty"`
+		Site   string      `json:"site,omitempty"` // connector whose run found the change
 	}
 )
 
@@ -159,6 +160,7 @@ func (k *KB) applyAccessChanged(seq int64, at time.Time, e *DocumentAccessChange
 	k.replace(d)
 	k.account(old, d)
 	k.ensureAccess().policy.Revision = seq
+	k.changeRun(e.Site, func(r *SiteRun) { r.AccessChanged++ })
 	return nil
 }
 

@@ -14,6 +14,8 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.applyDescribed(seq, at, e)
 	case *DocumentAccessChanged:
 		return k.applyAccessChanged(seq, at, e)
+	case *DocumentSynced:
+		return k.applySynced(seq, at, e)
 	case *DocumentStarted:
 		return k.applyStarted(seq, at, e)
 	case *DocumentFetched:
@@ -160,6 +162,9 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 func (k *KB) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	if !e.Renewed || d.VersionAt.IsZero() {
 		d.VersionAt = at
+	}
+	if d.Item != nil && d.Source.SHA256 != e.Source.SHA256 { // the fingerprint is that of other content
+		d.Item = &SourceItem{Link: d.Item.Link, SetsAccess: d.Item.SetsAccess}
 	}
 	d.ExpireAt, d.Date, d.Origin = e.ExpireAt, e.Date, k.origin(d, e)
 	d.Name, d.MediaType, d.OnDuplicate = e.Name, e.MediaType, e.OnDuplicate

@@ -140,7 +140,7 @@ type Document struct {
 	Name        string            `json:"name,omitempty"` // display name, usually a file name
 	MediaType   string            `json:"media_type,omitempty"`
 	Origin      string            `json:"origin,omitempty"` // source path or URL; unique among documents
-	Site        string            `json:"site,omitempty"`   // website that added it
+	Site        string            `json:"site,omitempty"`   // connector that added it
 	Batch       string            `json:"batch,omitempty"`  // last batch that it was added in
 	Metadata    map[string]string `json:"metadata,omitempty"`
 	Types       ValueTypes        `json:"types,omitempty"`    // types of the non-string metadata values
@@ -179,6 +179,7 @@ type Document struct {
 	Shown       int64             `json:"shown,omitempty"`   // revision since which this content, name and metadata are searchable
 	Past        *Past             `json:"past,omitempty"`    // previous versions
 	Rule        string            `json:"rule,omitempty"`    // id of its access rule, which also guards its previous versions
+	Item        *SourceItem       `json:"item,omitempty"`    // what it mirrors, if a connector other than a website added it
 	access      *AccessRule       // see [Document.Access]
 }
 

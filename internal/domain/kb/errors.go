@@ -81,6 +81,8 @@ const (
 	ReasonSiteExists            = "SITE_EXISTS"
 	ReasonSiteUnreadable        = "SITE_UNREADABLE"
 	ReasonSiteRunning           = "SITE_RUNNING"
+	ReasonConnectorNotFound     = "CONNECTOR_NOT_FOUND"
+	ReasonConnectorExists       = "CONNECTOR_EXISTS"
 	ReasonKeyNotFound           = "API_KEY_NOT_FOUND"
 	ReasonKeyExists             = "API_KEY_EXISTS"
 	ReasonAllDocumentsRequired  = "ALL_DOCUMENTS_REQUIRED"

@@ -282,6 +282,8 @@ func newEvent(typ string) Event { //nolint:cyclop // one flat table
 		return &AccessRuleDeleted{}
 	case "document.access_changed":
 		return &DocumentAccessChanged{}
+	case "document.synced":
+		return &DocumentSynced{}
 	case "feedback.given":
 		return &FeedbackGiven{}
 	case "test.questions_changed":
@@ -352,6 +354,8 @@ func Subject(e Event) string {
 	case *DocumentDeleted:
 		return e.ID
 	case *DocumentBuilt:
+		return e.ID
+	case *DocumentSynced:
 		return e.ID
 	case *DocumentAccessChanged:
 		return e.ID

@@ -5,14 +5,15 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/url"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 )
 
-// Site is a website that is synced into a knowledge base. Values are immutable once in a [KB];
-// Apply replaces them.
+// Site is a connector: a website or another source that is synced into a knowledge base. The stored names
+// date from when websites were the only type. Values are immutable once in a [KB]; Apply replaces them.
 type Site struct {
 	ID      string        `json:"id"`
 	Address string        `json:"address"`
@@ -24,6 +25,9 @@ type Site struct {
 	Runs    []*SiteRun    `json:"runs,omitempty"`   // oldest first; the last may be in progress
 	Checked time.Time     `json:"checked,omitzero"` // start of the last run without failed pages
 	Fetched time.Time     `json:"fetched,omitzero"` // start of the last such run that fetched every page
+
+	Connection *Connection `json:"connection,omitempty"`
+	Checkpoint Checkpoint  `json:"checkpoint,omitzero"`
 }
 
 // Bounds of sites.
@@ -50,12 +54,12 @@ func (k *KB) Site(id string) *Site {
 	return nil
 }
 
-// FindSite looks a site up.
+// FindSite looks up a connector that is a website.
 func (k *KB) FindSite(id string) (*Site, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
 	}
-	if s := k.Site(id); s != nil {
+	if s := k.Site(id); s != nil && s.IsWebsite() {
 		return s, nil
 	}
 	return nil, Errorf(CodeNotFound, ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, k.id).With("site", id)
@@ -104,7 +108,7 @@ func (k *KB) CreateSite(s Site) ([]Event, error) {
 }
 
 func (s Site) set() *SiteSet {
-	return &SiteSet{ID: s.ID, Address: s.Address, Pages: s.Pages, Every: s.Every, Paused: s.Paused}
+	return &SiteSet{ID: s.ID, Address: s.Address, Pages: s.Pages, Every: s.Every, Paused: s.Paused, Connection: s.Connection}
 }
 
 func (s *Site) check() error {
@@ -125,7 +129,7 @@ func (s *Site) check() error {
 // canonicalAddress normalizes a validated address for comparison.
 func canonicalAddress(address string) string {
 	u, err := url.Parse(address)
-	if err != nil {
+	if err != nil || address == "" {
 		return address
 	}
 	u.Host = strings.ToLower(u.Host)
@@ -183,9 +187,9 @@ func (k *KB) UpdateSite(id string, to Site, mask []string) ([]Event, error) {
 	return []Event{s.set()}, nil
 }
 
-// DeleteSite decides to remove a site and, optionally, its documents.
+// DeleteSite decides to remove a connector and, optionally, its documents.
 func (k *KB) DeleteSite(id string, documents bool) ([]Event, error) {
-	if _, err := k.FindSite(id); err != nil {
+	if _, err := k.FindConnector(id); err != nil {
 		return nil, err
 	}
 	var events []Event
@@ -227,7 +231,10 @@ func (k *KB) applySite(at time.Time, e Event) {
 		if old := k.Site(e.ID); old != nil {
 			s = *old
 		}
-		s.Address, s.Pages, s.Every, s.Paused, s.Updated = e.Address, e.Pages, e.Every, e.Paused, at
+		if !reflect.DeepEqual(s.Connection, e.Connection) { // the cursor may not cover what the new settings select
+			s.Checkpoint = Checkpoint{Permissions: s.Checkpoint.Permissions}
+		}
+		s.Address, s.Pages, s.Every, s.Paused, s.Connection, s.Updated = e.Address, e.Pages, e.Every, e.Paused, e.Connection, at
 		k.putSite(&s)
 	case *SiteRemoved:
 		k.sites = slices.DeleteFunc(slices.Clone(k.sites), func(s *Site) bool { return s.ID == e.ID })
@@ -238,6 +245,9 @@ func (k *KB) applySite(at time.Time, e Event) {
 	case *SiteRunEnded:
 		k.changeRun(e.Site, func(r *SiteRun) { r.Ended, r.SiteResult = at, e.SiteResult })
 		k.changeSite(e.Site, func(s *Site) {
+			if e.Checkpoint != nil {
+				s.Checkpoint = *e.Checkpoint
+			}
 			if run := s.Last(); e.Error == nil && e.Failed == 0 {
 				s.Checked = run.Begun
 				if run.All {

@@ -11,6 +11,8 @@ type (
 		Pages   int           `json:"pages,omitempty"`
 		Every   time.Duration `json:"every,omitempty"`
 		Paused  bool          `json:"paused,omitempty"`
+
+		Connection *Connection `json:"connection,omitempty"`
 	}
 	// SiteRemoved removes a site.
 	SiteRemoved struct {
@@ -28,6 +30,7 @@ type (
 		Site string `json:"site"`
 		Run  int64  `json:"run"`
 		SiteResult
+		Checkpoint *Checkpoint `json:"checkpoint,omitempty"`
 	}
 )
 

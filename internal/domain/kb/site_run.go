@@ -13,10 +13,11 @@ type SiteRun struct {
 	Ended  time.Time `json:"ended,omitzero"`
 	All    bool      `json:"all,omitempty"` // also fetches pages that the site reports as unchanged
 	SiteRunRequest
-	New     int `json:"new,omitempty"`
-	Changed int `json:"changed,omitempty"`
-	Moved   int `json:"moved,omitempty"`
-	Gone    int `json:"gone,omitempty"`
+	New           int `json:"new,omitempty"`
+	Changed       int `json:"changed,omitempty"`
+	Moved         int `json:"moved,omitempty"`
+	Gone          int `json:"gone,omitempty"`
+	AccessChanged int `json:"access_changed,omitempty"`
 	SiteResult
 }
 
@@ -35,6 +36,9 @@ type SiteResult struct {
 	Error     *DocumentError `json:"error,omitempty"`     // why the run is incomplete
 	Notes     []string       `json:"notes,omitempty"`
 	Failures  []PageFailure  `json:"failures,omitempty"` // the first ones
+
+	Skipped     int  `json:"skipped,omitempty"`     // by patterns
+	Incremental bool `json:"incremental,omitempty"` // only changes were listed
 }
 
 // PageFailure is why a page was not fetched or added.
@@ -46,6 +50,9 @@ type PageFailure struct {
 
 // ReasonSiteEmpty marks a run that would have deleted or blanked most of the site's documents.
 const ReasonSiteEmpty = "SITE_EMPTY"
+
+// ReasonMassDeletion is [ReasonSiteEmpty] for the other types of connectors.
+const ReasonMassDeletion = "CONNECTOR_MASS_DELETION"
 
 // IsMassLoss reports whether a sync needs force to lose so many of its documents: all of several, or at
 // least three that are more than half.
@@ -80,6 +87,8 @@ func (s *Site) Next() time.Time {
 		return time.Time{}
 	case last == nil:
 		return s.Created
+	case s.Checkpoint.NotBefore.After(last.Begun.Add(s.Every)):
+		return s.Checkpoint.NotBefore
 	default:
 		return last.Begun.Add(s.Every)
 	}
@@ -103,18 +112,18 @@ func (k *KB) SiteRunning() bool {
 // BeginSiteRun decides to start a run, unless an equivalent one is in progress. A manual run
 // fetches every page; a scheduled run does so periodically.
 func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, error) {
-	s, err := k.FindSite(id)
+	s, err := k.FindConnector(id)
 	if err != nil {
 		return nil, err
 	}
 	if run := s.Running(); run != nil {
 		if r.Force && !run.Force {
-			return nil, Errorf(CodeFailedPrecondition, ReasonSiteRunning, "run %d of site %q is already in progress without force; wait for it to finish", run.Number, id).
+			return nil, Errorf(CodeFailedPrecondition, ReasonSiteRunning, "run %d of %q is already in progress without force; wait for it to finish", run.Number, id).
 				With("site", id)
 		}
 		return nil, nil
 	}
-	all := r.By != "" || now.Sub(s.Fetched) >= fullSyncInterval
+	all := r.By != "" || s.IsWebsite() && now.Sub(s.Fetched) >= fullSyncInterval
 	e := &SiteRunBegun{Site: id, Run: 1, All: all, SiteRunRequest: r}
 	if last := s.Last(); last != nil {
 		e.Run = last.Number + 1
@@ -160,7 +169,7 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 		}
 	}
 	if lost := len(events); IsMassLoss(lost, lost+stay) && !s.Running().Force {
-		events, r.Error = nil, MassLossError("delete", lost, lost+stay)
+		events, r.Error = nil, s.massLossError(lost, lost+stay)
 	}
 	r.Unchanged = max(0, r.Unchanged-s.Running().New-s.Running().Changed)
 	return append(events, &SiteRunEnded{Site: id, Run: run, SiteResult: r}), nil

@@ -98,7 +98,7 @@ func (t *Tenant) Unregister(id, uid string) []Event {
 	if at, listed := t.find(id); !listed || t.kbs[at].UID != uid || uid == "" {
 		return nil
 	}
-	return []Event{&KBUnregistered{ID: id, UID: uid}}
+	return append(t.dropConnectorGroups(id), &KBUnregistered{ID: id, UID: uid})
 }
 
 // List returns up to limit entries with id > after, by id, and whether more follow.

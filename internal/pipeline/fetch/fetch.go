@@ -9,8 +9,8 @@
 //     names cannot be enumerated.
 //   - With a configured proxy, every address of the host is checked before the request. The proxy
 //     resolves the name again, so it must block private addresses too.
-//   - No cookies, credentials or referrer are used. At most MaxRedirects redirects are followed,
-//     meta refreshes included, each checked like the first URL.
+//   - No referrer is sent, and no cookies or credentials except those of [WithHeader]. At most
+//     MaxRedirects redirects are followed, meta refreshes included, each checked like the first URL.
 //   - At most MaxBytes decoded bytes are written, regardless of headers and compression.
 //   - Every connection is closed when Fetch returns.
 package fetch
@@ -182,6 +182,7 @@ func (f *Fetcher) get(ctx context.Context, u *url.URL, known Validators) (*http.
 	if known.LastModified != "" {
 		req.Header.Set("If-Modified-Since", known.LastModified)
 	}
+	setSecretHeader(req)
 	return f.client.Do(req)
 }
 
@@ -243,6 +244,7 @@ func (f *Fetcher) redirect(req *http.Request, via []*http.Request) error {
 		return f.tooManyRedirects()
 	}
 	req.Header.Del("Referer")
+	setSecretHeader(req)
 	return f.checkURL(req.URL)
 }
 

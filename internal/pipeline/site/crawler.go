@@ -136,8 +136,20 @@ func (h *host) pause(d time.Duration) {
 	}
 }
 
+type pacingKey struct{}
+
+// WithPacing makes the requests of a context call wait before they queue for their host, which other syncs share.
+func WithPacing(ctx context.Context, wait func(context.Context) error) context.Context {
+	return context.WithValue(ctx, pacingKey{}, wait)
+}
+
 // get fetches one URL within the host's limits.
 func (c *Crawler) get(ctx context.Context, u *url.URL, delay time.Duration, known fetch.Validators, w io.Writer) (fetch.Meta, error) {
+	if wait, ok := ctx.Value(pacingKey{}).(func(context.Context) error); ok {
+		if err := wait(ctx); err != nil {
+			return fetch.Meta{}, err
+		}
+	}
 	h, leave, err := c.acquireHost(ctx, u.Host, delay)
 	if err != nil {
 		return fetch.Meta{}, err

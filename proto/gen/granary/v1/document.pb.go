@@ -610,6 +610,8 @@ type Document struct {
 	Unchanged bool `protobuf:"varint,33,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
 	Site string `protobuf:"bytes,34,opt,name=site,proto3" json:"site,omitempty"`
+	// The connector that the document was synced by: knowledgeBases/{kb}/connectors/{connector}.
+	Connector string `protobuf:"bytes,100,opt,name=connector,proto3" json:"connector,omitempty"`
 	// Id of the batch that the document was last added in.
 	Batch string `protobuf:"bytes,35,opt,name=batch,proto3" json:"batch,omitempty"`
 	// The file that the document was created from: files/{id}. Deleting the file deletes the
@@ -869,6 +871,13 @@ func (x *Document) GetUnchanged() bool {
 func (x *Document) GetSite() string {
 	if x != nil {
 		return x.Site
+	}
+	return ""
+}
+
+func (x *Document) GetConnector() string {
+	if x != nil {
+		return x.Connector
 	}
 	return ""
 }
@@ -3740,7 +3749,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05stage\x18\x03 \x01(\tR\x05stage\x12\x1c\n" +
 	"\tretryable\x18\x04 \x01(\bR\tretryable\x129\n" +
 	"\n" +
-	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\xf0\f\n" +
+	"retry_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tretryTime\"\x8e\r\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x18\n" +
@@ -3781,7 +3790,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06origin\x18\x1f \x01(\tB\x13\xbaH\x10r\x0e\x18\x80 2\t^\\P{Cc}*$R\x06origin\x12k\n" +
 	"\x0etyped_metadata\x18  \x03(\v2'.granary.v1.Document.TypedMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\rtypedMetadata\x12\x1c\n" +
 	"\tunchanged\x18! \x01(\bR\tunchanged\x12\x12\n" +
-	"\x04site\x18\" \x01(\tR\x04site\x12\x14\n" +
+	"\x04site\x18\" \x01(\tR\x04site\x12\x1c\n" +
+	"\tconnector\x18d \x01(\tR\tconnector\x12\x14\n" +
 	"\x05batch\x18# \x01(\tR\x05batch\x12\x12\n" +
 	"\x04file\x18$ \x01(\tR\x04file\x12\x19\n" +
 	"\aarchive\x18\xa0\x01 \x01(\tR\aarchive\x126\n" +

@@ -1166,7 +1166,8 @@ type Hit struct {
 	Language   string            `protobuf:"bytes,14,opt,name=language,proto3" json:"language,omitempty"`
 	MediaType  string            `protobuf:"bytes,15,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
 	Metadata   map[string]string `protobuf:"bytes,16,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	SourceUrl  string            `protobuf:"bytes,17,opt,name=source_url,json=sourceUrl,proto3" json:"source_url,omitempty"`
+	// The URL of the document, or its link in the source of a connector.
+	SourceUrl string `protobuf:"bytes,17,opt,name=source_url,json=sourceUrl,proto3" json:"source_url,omitempty"`
 	// Typed metadata, as in Document.
 	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,18,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Origin        string                    `protobuf:"bytes,19,opt,name=origin,proto3" json:"origin,omitempty"`

@@ -253,6 +253,70 @@ class DocumentService:
         return self._connection.receive("granary.v1.DocumentService/DownloadDocument", request, v1.DownloadDocumentResponse, silence)
 
 
+class ConnectorService:
+    """Keeps a knowledge base in sync with external sources, such as a bucket, a drive or a wiki. Each
+    run adds new and changed items, updates their permissions, and deletes the documents of removed
+    items. The websites of SiteService are the connectors of the type website.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    async def list_connector_types(self, request: v1.ListConnectorTypesRequest | None = None, *, timeout: float | None = None) -> v1.ListConnectorTypesResponse:
+        """Lists the types of connectors that this server has, with their settings."""
+        return await self._connection.call("granary.v1.ConnectorService/ListConnectorTypes", request or v1.ListConnectorTypesRequest(), v1.ListConnectorTypesResponse, timeout)
+
+    async def create_connector(self, request: v1.CreateConnectorRequest, *, timeout: float | None = None) -> v1.CreateConnectorResponse:
+        """Checks the connection and adds a connector. With an interval, the first run starts immediately;
+        otherwise call RunConnector. Errors: those of CheckConnector, ALREADY_EXISTS (CONNECTOR_EXISTS),
+        RESOURCE_EXHAUSTED (TOO_MANY) above 100 connectors.
+        """
+        return await self._connection.call("granary.v1.ConnectorService/CreateConnector", request, v1.CreateConnectorResponse, timeout)
+
+    async def get_connector(self, request: v1.GetConnectorRequest, *, timeout: float | None = None) -> v1.GetConnectorResponse:
+        """Returns a connector and its status, without secrets. Errors: NOT_FOUND (CONNECTOR_NOT_FOUND)."""
+        return await self._connection.call("granary.v1.ConnectorService/GetConnector", request, v1.GetConnectorResponse, timeout)
+
+    async def list_connectors(self, request: v1.ListConnectorsRequest, *, timeout: float | None = None) -> v1.ListConnectorsResponse:
+        """Lists the connectors of a knowledge base, ordered by name."""
+        return await self._connection.call("granary.v1.ConnectorService/ListConnectors", request, v1.ListConnectorsResponse, timeout)
+
+    async def update_connector(self, request: v1.UpdateConnectorRequest, *, timeout: float | None = None) -> v1.UpdateConnectorResponse:
+        """Updates a connector, for example to rotate its credentials. New settings are checked first, and
+        restart a run in progress. Errors: those of CheckConnector, NOT_FOUND (CONNECTOR_NOT_FOUND).
+        """
+        return await self._connection.call("granary.v1.ConnectorService/UpdateConnector", request, v1.UpdateConnectorResponse, timeout)
+
+    async def delete_connector(self, request: v1.DeleteConnectorRequest, *, timeout: float | None = None) -> None:
+        """Stops a connector and removes it. Errors: NOT_FOUND (CONNECTOR_NOT_FOUND)."""
+        await self._connection.call("granary.v1.ConnectorService/DeleteConnector", request, Message, timeout)
+
+    async def run_connector(self, request: v1.RunConnectorRequest, *, timeout: float | None = None) -> v1.RunConnectorResponse:
+        """Starts a run and returns immediately. Track it with GetConnector or ListConnectorRuns. If a run
+        is in progress, that run is returned. Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
+        and the run in progress was started without it.
+        """
+        return await self._connection.call("granary.v1.ConnectorService/RunConnector", request, v1.RunConnectorResponse, timeout)
+
+    async def list_connector_runs(self, request: v1.ListConnectorRunsRequest, *, timeout: float | None = None) -> v1.ListConnectorRunsResponse:
+        """Lists the last 20 runs of a connector, newest first."""
+        return await self._connection.call("granary.v1.ConnectorService/ListConnectorRuns", request, v1.ListConnectorRunsResponse, timeout)
+
+    async def check_connector(self, request: v1.CheckConnectorRequest, *, timeout: float | None = None) -> v1.CheckConnectorResponse:
+        """Tests the address, the credentials and their scopes, and stores nothing. Errors:
+        INVALID_ARGUMENT (CONNECTOR_SETTING_INVALID), FAILED_PRECONDITION
+        (CONNECTOR_CREDENTIALS_REJECTED, CONNECTOR_ADDRESS_WRONG, CONNECTOR_SCOPE_MISSING,
+        CONNECTOR_THROTTLED, CONNECTOR_UNAVAILABLE). The metadata setting names the setting to fix.
+        """
+        return await self._connection.call("granary.v1.ConnectorService/CheckConnector", request, v1.CheckConnectorResponse, timeout)
+
+    async def preview_connector(self, request: v1.PreviewConnectorRequest, *, timeout: float | None = None) -> v1.PreviewConnectorResponse:
+        """Reports what a run would do (a dry run). It lists the source, and fetches and changes nothing.
+        Errors: those of CheckConnector.
+        """
+        return await self._connection.call("granary.v1.ConnectorService/PreviewConnector", request, v1.PreviewConnectorResponse, timeout)
+
+
 class DraftService:
     """Stages sources in a draft, so that you can preview their chunks and estimate their cost before
     adding them to a knowledge base. Drafts are temporary and may be lost before they expire: commit
@@ -1150,6 +1214,7 @@ class Services:
         self.access = AccessService(connection)
         self.access_rule = AccessRuleService(connection)
         self.document = DocumentService(connection)
+        self.connector = ConnectorService(connection)
         self.draft = DraftService(connection)
         self.event = EventService(connection)
         self.file = FileService(connection)

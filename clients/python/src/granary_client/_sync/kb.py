@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Generator, Iterator, Iterable, Sequence
+from collections.abc import Generator, Iterator, Iterable, Mapping, Sequence
 from contextlib import closing
 
 import time
@@ -343,6 +343,39 @@ class KnowledgeBase(Asking):
         return self._api.access_rule.explain_access(
             v1.ExplainAccessRequest(document=self._name(id), as_user=v1.EndUser(user=user, groups=list(groups)))
         )
+
+    def create_connector(
+        self,
+        id: str,
+        type: str,
+        settings: Mapping[str, str],
+        *,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        every: datetime.timedelta | None = None,
+    ) -> v1.Connector:
+        """Tests the connection to a source and adds a connector for it. It requires the admin role."""
+        if isinstance(include, str) or isinstance(exclude, str):
+            raise TypeError("include and exclude take a list of patterns")
+        connector = v1.Connector(type=type, settings=dict(settings), include=list(include), exclude=list(exclude), interval=every)
+        answer = self._api.connector.create_connector(v1.CreateConnectorRequest(parent=self.id, connector_id=id, connector=connector))
+        assert answer.connector
+        return answer.connector
+
+    def run_connector(self, id: str, *, force: bool = False) -> v1.ConnectorRun:
+        """Syncs a connector, and returns the run once it has ended. Check its ``error`` and ``failed_count``.
+
+        Its documents may still be processing. ``force`` confirms the deletion of most documents.
+        """
+        name = f"knowledgeBases/{self.id}/connectors/{id}"
+        run = (self._api.connector.run_connector(v1.RunConnectorRequest(name=name, force=force))).run
+        while run and not run.end_time:
+            time.sleep(0.5)
+            history = self._api.connector.list_connector_runs(v1.ListConnectorRunsRequest(parent=name))
+            run = {r.number: r for r in history.runs}.get(run.number)
+        if not run:
+            raise GranaryError(f"the run is no longer in the history of {name}")
+        return run
 
     def text(self, id: str) -> str:
         """Returns the extracted text of a document."""

@@ -170,6 +170,8 @@ class Document(Identified, Message):
     unchanged: bool = False
     # The website that the document was synced from: knowledgeBases/{kb}/sites/{site}.
     site: str = ""
+    # The connector that the document was synced by: knowledgeBases/{kb}/connectors/{connector}.
+    connector: str = ""
     # Id of the batch that the document was last added in.
     batch: str = ""
     # The file that the document was created from: files/{id}. Deleting the file deletes the

@@ -249,6 +249,7 @@ class Hit(Cited, Message):
     language: str = ""
     media_type: str = ""
     metadata: dict[str, str] = {}
+    # The URL of the document, or its link in the source of a connector.
     source_url: str = ""
     # Typed metadata, as in Document.
     typed_metadata: dict[str, MetadataValue] = {}

@@ -15,6 +15,7 @@ const Start = lazy(() => import("../screens/start/Start"));
 const KnowledgeBases = lazy(() => import("../screens/kbs/KnowledgeBases"));
 const Documents = lazy(() => import("../screens/documents/Documents"));
 const Document = lazy(() => import("../screens/document/Document"));
+const Sources = lazy(() => import("../screens/sources/Sources"));
 const Ask = lazy(() => import("../screens/ask/Ask"));
 const Chat = lazy(() => import("../screens/chat/Chat"));
 const Quality = lazy(() => import("../screens/quality/Quality"));
@@ -51,6 +52,7 @@ export function Screens(): ReactNode {
           <Route path="/kbs/:kb">{({ kb }) => <Redirect to={`/kbs/${kb}/documents`} replace />}</Route>
           <Route path="/kbs/:kb/documents">{({ kb }) => <Documents key={kb} kb={kb} />}</Route>
           <Route path="/kbs/:kb/documents/:doc">{({ kb, doc }) => <Document key={path} kb={kb} doc={doc} />}</Route>
+          <Route path="/kbs/:kb/sources">{({ kb }) => <Sources key={kb} kb={kb} />}</Route>
           <Route path="/kbs/:kb/search">{({ kb }) => <Ask key={kb} kb={kb} />}</Route>
           <Route path="/kbs/:kb/ask">
             {({ kb }) => <Redirect to={`/kbs/${kb}/search${location.search}`} replace />}

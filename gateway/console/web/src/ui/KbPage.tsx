@@ -9,6 +9,7 @@ import { TabLinks } from "./TabLinks";
 
 const tabs = {
   documents: "Documents",
+  sources: "Sources",
   search: "Search",
   chat: "Chat",
   quality: "Quality",

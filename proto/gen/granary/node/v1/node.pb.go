@@ -1221,6 +1221,78 @@ func (x *MoveDocument) GetSiteRun() int64 {
 	return 0
 }
 
+// A connector's run brings the document of an item up to date. The reply is an AddDocumentResult.
+type SyncItem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The item as a document. Without a source, only the name, link and access rule of an existing
+	// document change.
+	Document *AddDocument `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	// Identifies one start of the run, so that late calls from before a restart are refused.
+	Attempt       string `protobuf:"bytes,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Fingerprint   string `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Link          string `protobuf:"bytes,4,opt,name=link,proto3" json:"link,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncItem) Reset() {
+	*x = SyncItem{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncItem) ProtoMessage() {}
+
+func (x *SyncItem) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncItem.ProtoReflect.Descriptor instead.
+func (*SyncItem) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SyncItem) GetDocument() *AddDocument {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *SyncItem) GetAttempt() string {
+	if x != nil {
+		return x.Attempt
+	}
+	return ""
+}
+
+func (x *SyncItem) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *SyncItem) GetLink() string {
+	if x != nil {
+		return x.Link
+	}
+	return ""
+}
+
 type AddDocumentResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Document      *v1.Document           `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
@@ -1232,7 +1304,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1316,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1329,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -1294,7 +1366,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1306,7 +1378,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1319,7 +1391,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -1363,7 +1435,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1447,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1460,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -1458,7 +1530,7 @@ type ReadEventsResult struct {
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1542,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1555,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -1544,7 +1616,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1628,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1641,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -1582,7 +1654,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1666,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1679,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -1633,7 +1705,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1645,7 +1717,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1658,7 +1730,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -1705,7 +1777,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1789,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1802,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -1789,7 +1861,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1873,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1886,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -1858,7 +1930,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +1942,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +1955,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -1910,7 +1982,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +1994,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2007,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EndImport) GetUid() string {
@@ -1956,7 +2028,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2040,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2053,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -2009,7 +2081,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2093,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2106,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -2062,7 +2134,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2146,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2159,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -2112,7 +2184,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2124,7 +2196,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2137,7 +2209,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 type KnowledgeBaseCall struct {
@@ -2194,6 +2266,16 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ListSiteRuns
 	//	*KnowledgeBaseCall_PreviewSite
 	//	*KnowledgeBaseCall_MoveDocument
+	//	*KnowledgeBaseCall_CreateConnector
+	//	*KnowledgeBaseCall_GetConnector
+	//	*KnowledgeBaseCall_ListConnectors
+	//	*KnowledgeBaseCall_UpdateConnector
+	//	*KnowledgeBaseCall_DeleteConnector
+	//	*KnowledgeBaseCall_RunConnector
+	//	*KnowledgeBaseCall_ListConnectorRuns
+	//	*KnowledgeBaseCall_CheckConnector
+	//	*KnowledgeBaseCall_PreviewConnector
+	//	*KnowledgeBaseCall_SyncItem
 	//	*KnowledgeBaseCall_Rebuild
 	//	*KnowledgeBaseCall_ControlRebuild
 	//	*KnowledgeBaseCall_PromoteRebuild
@@ -2234,7 +2316,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2328,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2259,7 +2341,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -2679,6 +2761,96 @@ func (x *KnowledgeBaseCall) GetMoveDocument() *MoveDocument {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_MoveDocument); ok {
 			return x.MoveDocument
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetCreateConnector() *v1.CreateConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_CreateConnector); ok {
+			return x.CreateConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetGetConnector() *v1.GetConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_GetConnector); ok {
+			return x.GetConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListConnectors() *v1.ListConnectorsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListConnectors); ok {
+			return x.ListConnectors
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetUpdateConnector() *v1.UpdateConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_UpdateConnector); ok {
+			return x.UpdateConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetDeleteConnector() *v1.DeleteConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_DeleteConnector); ok {
+			return x.DeleteConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetRunConnector() *v1.RunConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_RunConnector); ok {
+			return x.RunConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListConnectorRuns() *v1.ListConnectorRunsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListConnectorRuns); ok {
+			return x.ListConnectorRuns
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetCheckConnector() *v1.CheckConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_CheckConnector); ok {
+			return x.CheckConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetPreviewConnector() *v1.PreviewConnectorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_PreviewConnector); ok {
+			return x.PreviewConnector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetSyncItem() *SyncItem {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_SyncItem); ok {
+			return x.SyncItem
 		}
 	}
 	return nil
@@ -3157,6 +3329,46 @@ type KnowledgeBaseCall_MoveDocument struct {
 	MoveDocument *MoveDocument `protobuf:"bytes,39,opt,name=move_document,json=moveDocument,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_CreateConnector struct {
+	CreateConnector *v1.CreateConnectorRequest `protobuf:"bytes,201,opt,name=create_connector,json=createConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_GetConnector struct {
+	GetConnector *v1.GetConnectorRequest `protobuf:"bytes,202,opt,name=get_connector,json=getConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListConnectors struct {
+	ListConnectors *v1.ListConnectorsRequest `protobuf:"bytes,203,opt,name=list_connectors,json=listConnectors,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_UpdateConnector struct {
+	UpdateConnector *v1.UpdateConnectorRequest `protobuf:"bytes,204,opt,name=update_connector,json=updateConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_DeleteConnector struct {
+	DeleteConnector *v1.DeleteConnectorRequest `protobuf:"bytes,205,opt,name=delete_connector,json=deleteConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_RunConnector struct {
+	RunConnector *v1.RunConnectorRequest `protobuf:"bytes,206,opt,name=run_connector,json=runConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListConnectorRuns struct {
+	ListConnectorRuns *v1.ListConnectorRunsRequest `protobuf:"bytes,207,opt,name=list_connector_runs,json=listConnectorRuns,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_CheckConnector struct {
+	CheckConnector *v1.CheckConnectorRequest `protobuf:"bytes,208,opt,name=check_connector,json=checkConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_PreviewConnector struct {
+	PreviewConnector *v1.PreviewConnectorRequest `protobuf:"bytes,209,opt,name=preview_connector,json=previewConnector,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_SyncItem struct {
+	SyncItem *SyncItem `protobuf:"bytes,211,opt,name=sync_item,json=syncItem,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_Rebuild struct {
 	Rebuild *v1.RebuildKnowledgeBaseRequest `protobuf:"bytes,40,opt,name=rebuild,proto3,oneof"`
 }
@@ -3375,6 +3587,26 @@ func (*KnowledgeBaseCall_PreviewSite) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_MoveDocument) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_CreateConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_GetConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListConnectors) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_UpdateConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_DeleteConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_RunConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListConnectorRuns) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_CheckConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_PreviewConnector) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_SyncItem) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_Rebuild) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ControlRebuild) isKnowledgeBaseCall_Operation() {}
@@ -3453,7 +3685,7 @@ type ListFacets struct {
 
 func (x *ListFacets) Reset() {
 	*x = ListFacets{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3465,7 +3697,7 @@ func (x *ListFacets) String() string {
 func (*ListFacets) ProtoMessage() {}
 
 func (x *ListFacets) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3478,7 +3710,7 @@ func (x *ListFacets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
 func (*ListFacets) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
@@ -3507,7 +3739,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3519,7 +3751,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3532,7 +3764,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -3573,7 +3805,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3585,7 +3817,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3598,7 +3830,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -3641,7 +3873,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3885,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3898,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -3703,7 +3935,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3947,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3960,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -3770,7 +4002,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3782,7 +4014,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3795,7 +4027,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Use) GetUid() string {
@@ -3910,6 +4142,11 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_SiteRun
 	//	*KnowledgeBaseReply_SiteRuns
 	//	*KnowledgeBaseReply_SitePreview
+	//	*KnowledgeBaseReply_Connector
+	//	*KnowledgeBaseReply_Connectors
+	//	*KnowledgeBaseReply_ConnectorRun
+	//	*KnowledgeBaseReply_ConnectorRuns
+	//	*KnowledgeBaseReply_ConnectorPreview
 	//	*KnowledgeBaseReply_Checked
 	//	*KnowledgeBaseReply_Feedback
 	//	*KnowledgeBaseReply_FeedbackList
@@ -3941,7 +4178,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3953,7 +4190,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3966,7 +4203,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -4217,6 +4454,51 @@ func (x *KnowledgeBaseReply) GetSitePreview() *v1.PreviewSiteResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_SitePreview); ok {
 			return x.SitePreview
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetConnector() *v1.Connector {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Connector); ok {
+			return x.Connector
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetConnectors() *v1.ListConnectorsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Connectors); ok {
+			return x.Connectors
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetConnectorRun() *v1.ConnectorRun {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_ConnectorRun); ok {
+			return x.ConnectorRun
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetConnectorRuns() *v1.ListConnectorRunsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_ConnectorRuns); ok {
+			return x.ConnectorRuns
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetConnectorPreview() *v1.PreviewConnectorResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_ConnectorPreview); ok {
+			return x.ConnectorPreview
 		}
 	}
 	return nil
@@ -4531,6 +4813,26 @@ type KnowledgeBaseReply_SitePreview struct {
 	SitePreview *v1.PreviewSiteResponse `protobuf:"bytes,17,opt,name=site_preview,json=sitePreview,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Connector struct {
+	Connector *v1.Connector `protobuf:"bytes,201,opt,name=connector,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Connectors struct {
+	Connectors *v1.ListConnectorsResponse `protobuf:"bytes,202,opt,name=connectors,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_ConnectorRun struct {
+	ConnectorRun *v1.ConnectorRun `protobuf:"bytes,203,opt,name=connector_run,json=connectorRun,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_ConnectorRuns struct {
+	ConnectorRuns *v1.ListConnectorRunsResponse `protobuf:"bytes,204,opt,name=connector_runs,json=connectorRuns,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_ConnectorPreview struct {
+	ConnectorPreview *v1.PreviewConnectorResponse `protobuf:"bytes,205,opt,name=connector_preview,json=connectorPreview,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Checked struct {
 	Checked *v1.CheckKnowledgeBaseResponse `protobuf:"bytes,50,opt,name=checked,proto3,oneof"`
 }
@@ -4669,6 +4971,16 @@ func (*KnowledgeBaseReply_SiteRuns) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_SitePreview) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_Connector) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Connectors) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_ConnectorRun) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_ConnectorRuns) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_ConnectorPreview) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Checked) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Feedback) isKnowledgeBaseReply_Result() {}
@@ -4731,7 +5043,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4743,7 +5055,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4756,7 +5068,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -4812,7 +5124,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4824,7 +5136,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4837,7 +5149,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -4869,7 +5181,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +5193,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5206,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -4930,7 +5242,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4942,7 +5254,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4955,7 +5267,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -4989,7 +5301,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5001,7 +5313,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5014,7 +5326,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -5042,7 +5354,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5366,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5067,7 +5379,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -5098,7 +5410,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5422,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5435,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -5168,7 +5480,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5180,7 +5492,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5193,7 +5505,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -5264,7 +5576,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5276,7 +5588,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5289,7 +5601,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -5346,7 +5658,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5670,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5683,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -5407,7 +5719,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5419,7 +5731,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5432,7 +5744,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -5466,7 +5778,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5478,7 +5790,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5491,7 +5803,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -5512,7 +5824,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5524,7 +5836,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5537,7 +5849,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -5572,7 +5884,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5584,7 +5896,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5597,7 +5909,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -5620,7 +5932,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5632,7 +5944,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5645,7 +5957,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -5693,7 +6005,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5705,7 +6017,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5718,7 +6030,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -5766,7 +6078,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +6090,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +6103,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -5894,7 +6206,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5906,7 +6218,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5919,7 +6231,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -6051,7 +6363,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6063,7 +6375,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6076,7 +6388,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -6922,7 +7234,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7246,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7259,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -6985,7 +7297,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7309,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7322,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -7065,7 +7377,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7077,7 +7389,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7090,7 +7402,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -7156,7 +7468,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7168,7 +7480,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7181,7 +7493,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -7221,7 +7533,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7233,7 +7545,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7246,7 +7558,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -7280,7 +7592,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7292,7 +7604,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7305,7 +7617,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -7324,7 +7636,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7336,7 +7648,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7349,7 +7661,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -7373,7 +7685,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7385,7 +7697,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7398,7 +7710,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -7429,7 +7741,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7441,7 +7753,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7454,7 +7766,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -7498,7 +7810,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +7822,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +7835,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -7558,7 +7870,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7570,7 +7882,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7583,7 +7895,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -7636,7 +7948,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7648,7 +7960,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7661,7 +7973,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -7736,7 +8048,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7748,7 +8060,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7761,7 +8073,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -8179,7 +8491,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8503,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8516,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -8241,7 +8553,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8253,7 +8565,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8266,7 +8578,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -8327,7 +8639,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8651,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8664,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -8401,7 +8713,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8413,7 +8725,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8426,7 +8738,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -8485,7 +8797,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8497,7 +8809,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8510,7 +8822,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -8538,7 +8850,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -8635,7 +8947,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06origin\x18\x02 \x01(\tR\x06origin\x12!\n" +
 	"\fdisplay_name\x18\x03 \x01(\tR\vdisplayName\x12\x12\n" +
 	"\x04site\x18\x04 \x01(\tR\x04site\x12\x19\n" +
-	"\bsite_run\x18\x05 \x01(\x03R\asiteRun\"}\n" +
+	"\bsite_run\x18\x05 \x01(\x03R\asiteRun\"\x94\x01\n" +
+	"\bSyncItem\x128\n" +
+	"\bdocument\x18\x01 \x01(\v2\x1c.granary.node.v1.AddDocumentR\bdocument\x12\x18\n" +
+	"\aattempt\x18\x02 \x01(\tR\aattempt\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x12\n" +
+	"\x04link\x18\x04 \x01(\tR\x04link\"}\n" +
 	"\x11AddDocumentResult\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
@@ -8700,7 +9017,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xa9,\n" +
+	"\x04Done\"\xb82\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -8760,7 +9077,17 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\brun_site\x18$ \x01(\v2\x1a.granary.v1.RunSiteRequestH\x00R\arunSite\x12G\n" +
 	"\x0elist_site_runs\x18% \x01(\v2\x1f.granary.v1.ListSiteRunsRequestH\x00R\flistSiteRuns\x12C\n" +
 	"\fpreview_site\x18& \x01(\v2\x1e.granary.v1.PreviewSiteRequestH\x00R\vpreviewSite\x12D\n" +
-	"\rmove_document\x18' \x01(\v2\x1d.granary.node.v1.MoveDocumentH\x00R\fmoveDocument\x12C\n" +
+	"\rmove_document\x18' \x01(\v2\x1d.granary.node.v1.MoveDocumentH\x00R\fmoveDocument\x12P\n" +
+	"\x10create_connector\x18\xc9\x01 \x01(\v2\".granary.v1.CreateConnectorRequestH\x00R\x0fcreateConnector\x12G\n" +
+	"\rget_connector\x18\xca\x01 \x01(\v2\x1f.granary.v1.GetConnectorRequestH\x00R\fgetConnector\x12M\n" +
+	"\x0flist_connectors\x18\xcb\x01 \x01(\v2!.granary.v1.ListConnectorsRequestH\x00R\x0elistConnectors\x12P\n" +
+	"\x10update_connector\x18\xcc\x01 \x01(\v2\".granary.v1.UpdateConnectorRequestH\x00R\x0fupdateConnector\x12P\n" +
+	"\x10delete_connector\x18\xcd\x01 \x01(\v2\".granary.v1.DeleteConnectorRequestH\x00R\x0fdeleteConnector\x12G\n" +
+	"\rrun_connector\x18\xce\x01 \x01(\v2\x1f.granary.v1.RunConnectorRequestH\x00R\frunConnector\x12W\n" +
+	"\x13list_connector_runs\x18\xcf\x01 \x01(\v2$.granary.v1.ListConnectorRunsRequestH\x00R\x11listConnectorRuns\x12M\n" +
+	"\x0fcheck_connector\x18\xd0\x01 \x01(\v2!.granary.v1.CheckConnectorRequestH\x00R\x0echeckConnector\x12S\n" +
+	"\x11preview_connector\x18\xd1\x01 \x01(\v2#.granary.v1.PreviewConnectorRequestH\x00R\x10previewConnector\x129\n" +
+	"\tsync_item\x18\xd3\x01 \x01(\v2\x19.granary.node.v1.SyncItemH\x00R\bsyncItem\x12C\n" +
 	"\arebuild\x18( \x01(\v2'.granary.v1.RebuildKnowledgeBaseRequestH\x00R\arebuild\x12L\n" +
 	"\x0fcontrol_rebuild\x18) \x01(\v2!.granary.v1.ControlRebuildRequestH\x00R\x0econtrolRebuild\x12L\n" +
 	"\x0fpromote_rebuild\x18* \x01(\v2!.granary.v1.PromoteRebuildRequestH\x00R\x0epromoteRebuild\x12G\n" +
@@ -8829,7 +9156,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xa0\x19\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\x88\x1c\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -8860,7 +9187,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05sites\x18\x0e \x01(\v2\x1d.granary.v1.ListSitesResponseH\x00R\x05sites\x120\n" +
 	"\bsite_run\x18\x0f \x01(\v2\x13.granary.v1.SiteRunH\x00R\asiteRun\x12?\n" +
 	"\tsite_runs\x18\x10 \x01(\v2 .granary.v1.ListSiteRunsResponseH\x00R\bsiteRuns\x12D\n" +
-	"\fsite_preview\x18\x11 \x01(\v2\x1f.granary.v1.PreviewSiteResponseH\x00R\vsitePreview\x12B\n" +
+	"\fsite_preview\x18\x11 \x01(\v2\x1f.granary.v1.PreviewSiteResponseH\x00R\vsitePreview\x126\n" +
+	"\tconnector\x18\xc9\x01 \x01(\v2\x15.granary.v1.ConnectorH\x00R\tconnector\x12E\n" +
+	"\n" +
+	"connectors\x18\xca\x01 \x01(\v2\".granary.v1.ListConnectorsResponseH\x00R\n" +
+	"connectors\x12@\n" +
+	"\rconnector_run\x18\xcb\x01 \x01(\v2\x18.granary.v1.ConnectorRunH\x00R\fconnectorRun\x12O\n" +
+	"\x0econnector_runs\x18\xcc\x01 \x01(\v2%.granary.v1.ListConnectorRunsResponseH\x00R\rconnectorRuns\x12T\n" +
+	"\x11connector_preview\x18\xcd\x01 \x01(\v2$.granary.v1.PreviewConnectorResponseH\x00R\x10connectorPreview\x12B\n" +
 	"\achecked\x182 \x01(\v2&.granary.v1.CheckKnowledgeBaseResponseH\x00R\achecked\x122\n" +
 	"\bfeedback\x18< \x01(\v2\x14.granary.v1.FeedbackH\x00R\bfeedback\x12G\n" +
 	"\rfeedback_list\x18= \x01(\v2 .granary.v1.ListFeedbackResponseH\x00R\ffeedbackList\x12@\n" +
@@ -9207,7 +9541,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -9225,513 +9559,544 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*AddDocuments)(nil),                        // 13: granary.node.v1.AddDocuments
 	(*DropFile)(nil),                            // 14: granary.node.v1.DropFile
 	(*MoveDocument)(nil),                        // 15: granary.node.v1.MoveDocument
-	(*AddDocumentResult)(nil),                   // 16: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 17: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 18: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 19: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 20: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 21: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 22: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 23: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 24: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 25: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 26: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 27: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 28: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 29: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 30: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 31: granary.node.v1.KnowledgeBaseCall
-	(*ListFacets)(nil),                          // 32: granary.node.v1.ListFacets
-	(*FoundSource)(nil),                         // 33: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 34: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 35: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 36: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 37: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 38: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 39: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 40: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 41: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 42: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 43: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 44: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 45: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 46: granary.node.v1.Access
-	(*KeyRecord)(nil),                           // 47: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 48: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 49: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 50: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 51: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 52: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 53: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 54: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 55: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 56: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 57: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 58: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 59: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 60: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 61: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 62: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 63: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 64: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 65: granary.node.v1.ReserveForRestore
-	(*RestoreReservation)(nil),                  // 66: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 67: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 68: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 69: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 70: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 71: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 72: granary.node.v1.SearchPart
-	(*CorpusStatistics)(nil),                    // 73: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 74: granary.node.v1.SearchSurvey
-	(*SearchPageToken)(nil),                     // 75: granary.node.v1.SearchPageToken
-	nil,                                         // 76: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 77: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 78: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 79: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	(*durationpb.Duration)(nil),                 // 80: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 81: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 82: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 83: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 84: granary.v1.Document
-	(*v1.Event)(nil),                            // 85: granary.v1.Event
-	(*v1.Progress)(nil),                         // 86: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 87: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 88: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 89: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 90: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 91: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 92: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 93: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 94: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 95: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 96: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 97: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 98: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 99: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 100: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 101: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 102: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 103: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 104: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 105: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 106: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 107: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 108: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 109: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 110: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 111: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 112: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 113: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 114: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 115: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 116: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 117: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 118: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 119: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 120: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 121: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 122: granary.v1.PreviewSiteRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 123: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 124: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 125: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 126: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 127: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 128: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 129: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 130: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 131: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 132: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 133: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 134: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 135: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 136: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 137: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 138: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 139: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 140: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 141: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 142: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 143: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 144: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 145: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 146: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 147: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 148: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 149: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 150: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 151: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 152: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 153: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 154: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 155: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 156: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 157: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 158: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 159: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 160: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 161: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 162: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 163: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 164: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 165: granary.v1.PreviewSiteResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 166: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 167: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 168: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 169: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 170: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 171: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 172: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 173: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 174: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 175: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 176: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 177: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 178: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 179: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 180: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 181: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 182: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 183: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 184: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 185: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 186: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 187: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 188: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 189: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 190: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 191: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 192: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 193: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 194: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 195: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 196: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 197: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 198: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 199: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 200: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 201: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 202: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 203: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 204: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 205: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 206: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 207: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 208: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 209: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 210: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 211: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 212: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 213: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 214: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 215: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 216: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 217: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 218: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 219: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 220: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 221: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 222: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 223: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 224: granary.v1.File
-	(*v1.Tenant)(nil),                           // 225: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 226: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 227: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 228: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 229: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 230: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 231: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 232: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 233: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 234: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 235: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 236: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 237: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 238: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 239: granary.v1.ListWebhookDeliveriesResponse
+	(*SyncItem)(nil),                            // 16: granary.node.v1.SyncItem
+	(*AddDocumentResult)(nil),                   // 17: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 18: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 19: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 20: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 21: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 22: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 23: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 24: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 25: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 26: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 27: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 28: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 29: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 30: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 31: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 32: granary.node.v1.KnowledgeBaseCall
+	(*ListFacets)(nil),                          // 33: granary.node.v1.ListFacets
+	(*FoundSource)(nil),                         // 34: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 35: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 36: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 37: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 38: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 39: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 40: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 41: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 42: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 43: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 44: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 45: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 46: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 47: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 48: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 49: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 50: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 51: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 52: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 53: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 54: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 55: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 56: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 57: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 58: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 59: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 60: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 61: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 62: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 63: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 64: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 65: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 66: granary.node.v1.ReserveForRestore
+	(*RestoreReservation)(nil),                  // 67: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 68: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 69: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 70: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 71: granary.node.v1.TenantReply
+	(*QueryEmbedding)(nil),                      // 72: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 73: granary.node.v1.SearchPart
+	(*CorpusStatistics)(nil),                    // 74: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 75: granary.node.v1.SearchSurvey
+	(*SearchPageToken)(nil),                     // 76: granary.node.v1.SearchPageToken
+	nil,                                         // 77: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 78: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 79: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 80: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	(*durationpb.Duration)(nil),                 // 81: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 82: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 83: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 84: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 85: granary.v1.Document
+	(*v1.Event)(nil),                            // 86: granary.v1.Event
+	(*v1.Progress)(nil),                         // 87: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 88: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 89: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 90: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 91: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 92: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 93: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 94: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 95: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 96: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 97: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 98: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 99: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 100: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 101: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 102: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 103: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 104: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 105: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 106: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 107: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 108: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 109: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 110: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 111: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 112: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 113: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 114: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 115: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 116: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 117: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 118: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 119: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 120: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 121: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 122: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 123: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 124: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 125: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 126: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 127: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 128: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 129: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 130: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 131: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 132: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 133: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 134: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 135: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 136: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 137: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 138: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 139: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 140: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 141: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 142: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 143: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 144: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 145: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 146: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 147: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 148: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 149: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 150: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 151: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 152: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 153: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 154: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 155: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 156: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 157: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 158: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 159: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 160: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 161: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 162: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 163: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 164: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 165: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 166: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 167: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 168: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 169: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 170: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 171: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 172: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 173: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 174: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 175: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 176: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 177: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 178: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 179: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 180: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 181: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 182: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 183: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 184: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 185: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 186: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 187: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 188: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 189: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 190: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 191: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 192: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 193: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 194: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 195: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 196: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 197: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 198: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 199: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 200: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 201: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 202: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 203: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 204: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 205: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 206: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 207: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 208: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 209: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 210: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 211: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 212: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 213: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 214: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 215: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 216: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 217: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 218: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 219: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 220: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 221: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 222: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 223: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 224: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 225: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 226: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 227: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 228: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 229: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 230: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 231: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 232: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 233: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 234: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 235: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 236: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 237: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 238: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 239: granary.v1.File
+	(*v1.Tenant)(nil),                           // 240: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 241: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 242: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 243: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 244: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 245: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 246: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 247: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 248: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 249: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 250: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 251: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 252: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 253: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 254: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	80,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	81,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	81,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	82,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	76,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	82,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	83,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	77,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	80,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	83,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	81,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	84,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	84,  // 13: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	83,  // 14: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 15: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	80,  // 16: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	82,  // 17: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	85,  // 18: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	86,  // 19: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	77,  // 20: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	87,  // 21: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	24,  // 22: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	83,  // 23: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 24: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	84,  // 25: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	88,  // 26: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	89,  // 27: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	90,  // 28: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	91,  // 29: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	92,  // 30: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	1,   // 31: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	71,  // 32: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	72,  // 33: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	88,  // 34: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	93,  // 35: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	94,  // 36: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	95,  // 37: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	12,  // 38: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	96,  // 39: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	97,  // 40: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	98,  // 41: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	99,  // 42: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	100, // 43: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	101, // 44: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	102, // 45: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	103, // 46: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	104, // 47: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	105, // 48: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	106, // 49: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	32,  // 50: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	107, // 51: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	108, // 52: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	109, // 53: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	110, // 54: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	111, // 55: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	7,   // 56: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	18,  // 57: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	21,  // 58: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	39,  // 59: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	22,  // 60: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	25,  // 61: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	65,  // 62: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	26,  // 63: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	20,  // 64: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	112, // 65: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	113, // 66: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	114, // 67: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	115, // 68: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	116, // 69: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	117, // 70: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	118, // 71: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	119, // 72: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	120, // 73: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	121, // 74: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	122, // 75: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	15,  // 76: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	123, // 77: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	124, // 78: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	125, // 79: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	126, // 80: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	127, // 81: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	27,  // 82: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	128, // 83: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	129, // 84: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	130, // 85: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	131, // 86: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	132, // 87: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	133, // 88: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	28,  // 89: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	134, // 90: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	29,  // 91: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	135, // 92: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	136, // 93: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	34,  // 94: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	36,  // 95: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	137, // 96: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	138, // 97: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	139, // 98: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	17,  // 99: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	140, // 100: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	141, // 101: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	142, // 102: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	143, // 103: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	144, // 104: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 105: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	145, // 106: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	14,  // 107: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	146, // 108: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	147, // 109: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	148, // 110: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	1,   // 111: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	74,  // 112: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	9,   // 113: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	87,  // 114: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	16,  // 115: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	84,  // 116: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	149, // 117: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	150, // 118: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	151, // 119: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	33,  // 120: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	152, // 121: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	153, // 122: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	154, // 123: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	155, // 124: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	156, // 125: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	157, // 126: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	158, // 127: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 128: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	19,  // 129: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	30,  // 130: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	159, // 131: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	160, // 132: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	161, // 133: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	162, // 134: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	163, // 135: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	164, // 136: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	165, // 137: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	166, // 138: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	89,  // 139: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	167, // 140: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	168, // 141: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	169, // 142: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	170, // 143: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	92,  // 144: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	171, // 145: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	23,  // 146: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	66,  // 147: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	35,  // 148: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	37,  // 149: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	172, // 150: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	173, // 151: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	174, // 152: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	175, // 153: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	176, // 154: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	177, // 155: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	178, // 156: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	179, // 157: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	180, // 158: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	181, // 159: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	182, // 160: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	183, // 161: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	184, // 162: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	40,  // 163: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	185, // 164: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	186, // 165: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	187, // 166: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	184, // 167: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 168: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	82,  // 169: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	47,  // 170: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 171: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	82,  // 172: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	188, // 173: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	189, // 174: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	51,  // 175: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	82,  // 176: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	82,  // 177: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	80,  // 178: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	80,  // 179: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 180: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	190, // 181: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	191, // 182: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	52,  // 183: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	53,  // 184: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	54,  // 185: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	192, // 186: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	21,  // 187: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	45,  // 188: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	50,  // 189: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	49,  // 190: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	193, // 191: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	194, // 192: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	195, // 193: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	196, // 194: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 195: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	197, // 196: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	198, // 197: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	199, // 198: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	200, // 199: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	201, // 200: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	202, // 201: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	203, // 202: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	204, // 203: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	205, // 204: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	188, // 205: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	206, // 206: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	207, // 207: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	208, // 208: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	209, // 209: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	210, // 210: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	211, // 211: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	48,  // 212: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	212, // 213: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	55,  // 214: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	213, // 215: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	60,  // 216: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	68,  // 217: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	214, // 218: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	64,  // 219: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	59,  // 220: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	67,  // 221: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	62,  // 222: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	58,  // 223: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	215, // 224: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	42,  // 225: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	216, // 226: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	217, // 227: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	218, // 228: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	219, // 229: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	43,  // 230: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	220, // 231: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	221, // 232: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	222, // 233: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	41,  // 234: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	223, // 235: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 236: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	224, // 237: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	182, // 238: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	204, // 239: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	196, // 240: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 241: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	82,  // 242: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	80,  // 243: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 244: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	225, // 245: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	39,  // 246: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	226, // 247: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	30,  // 248: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	46,  // 249: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	227, // 250: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	228, // 251: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	229, // 252: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	230, // 253: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	231, // 254: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	232, // 255: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	204, // 256: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	233, // 257: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	234, // 258: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	56,  // 259: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	235, // 260: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	61,  // 261: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	69,  // 262: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	236, // 263: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	63,  // 264: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	44,  // 265: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	237, // 266: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	238, // 267: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	239, // 268: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	0,   // 269: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	73,  // 270: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	78,  // 271: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	73,  // 272: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	79,  // 273: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	71,  // 274: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	84,  // 275: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	276, // [276:276] is the sub-list for method output_type
-	276, // [276:276] is the sub-list for method input_type
-	276, // [276:276] is the sub-list for extension type_name
-	276, // [276:276] is the sub-list for extension extendee
-	0,   // [0:276] is the sub-list for field type_name
+	12,  // 13: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
+	85,  // 14: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	84,  // 15: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 16: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	81,  // 17: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	83,  // 18: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	86,  // 19: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	87,  // 20: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	78,  // 21: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	88,  // 22: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	25,  // 23: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	84,  // 24: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 25: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	85,  // 26: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	89,  // 27: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	90,  // 28: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	91,  // 29: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	92,  // 30: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	93,  // 31: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 32: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	72,  // 33: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	73,  // 34: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	89,  // 35: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	94,  // 36: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	95,  // 37: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	96,  // 38: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	12,  // 39: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	97,  // 40: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	98,  // 41: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	99,  // 42: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	100, // 43: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	101, // 44: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	102, // 45: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	103, // 46: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	104, // 47: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	105, // 48: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	106, // 49: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	107, // 50: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	33,  // 51: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	108, // 52: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	109, // 53: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	110, // 54: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	111, // 55: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	112, // 56: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	7,   // 57: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	19,  // 58: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	22,  // 59: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	40,  // 60: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	23,  // 61: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	26,  // 62: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	66,  // 63: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	27,  // 64: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	21,  // 65: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	113, // 66: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	114, // 67: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	115, // 68: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	116, // 69: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	117, // 70: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	118, // 71: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	119, // 72: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	120, // 73: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	121, // 74: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	122, // 75: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	123, // 76: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	15,  // 77: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	124, // 78: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	125, // 79: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	126, // 80: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	127, // 81: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	128, // 82: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	129, // 83: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	130, // 84: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	131, // 85: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	132, // 86: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	16,  // 87: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	133, // 88: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	134, // 89: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	135, // 90: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	136, // 91: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	137, // 92: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	28,  // 93: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	138, // 94: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	139, // 95: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	140, // 96: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	141, // 97: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	142, // 98: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	143, // 99: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	29,  // 100: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	144, // 101: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	30,  // 102: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	145, // 103: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	146, // 104: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	35,  // 105: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	37,  // 106: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	147, // 107: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	148, // 108: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	149, // 109: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	18,  // 110: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	150, // 111: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	151, // 112: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	152, // 113: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	153, // 114: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	154, // 115: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 116: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	155, // 117: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	14,  // 118: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	156, // 119: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	157, // 120: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	158, // 121: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	1,   // 122: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	75,  // 123: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	9,   // 124: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	88,  // 125: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	17,  // 126: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	85,  // 127: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	159, // 128: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	160, // 129: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	161, // 130: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	34,  // 131: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	162, // 132: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	163, // 133: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	164, // 134: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	165, // 135: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	166, // 136: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	167, // 137: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	168, // 138: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 139: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	20,  // 140: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	31,  // 141: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	169, // 142: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	170, // 143: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	171, // 144: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	172, // 145: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	173, // 146: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	174, // 147: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	175, // 148: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	176, // 149: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	177, // 150: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	178, // 151: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	179, // 152: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	180, // 153: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	181, // 154: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	90,  // 155: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	182, // 156: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	183, // 157: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	184, // 158: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	185, // 159: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	93,  // 160: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	186, // 161: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	24,  // 162: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	67,  // 163: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	36,  // 164: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	38,  // 165: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	187, // 166: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	188, // 167: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	189, // 168: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	190, // 169: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	191, // 170: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	192, // 171: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	193, // 172: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	194, // 173: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	195, // 174: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	196, // 175: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	197, // 176: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	198, // 177: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	199, // 178: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	41,  // 179: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	200, // 180: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	201, // 181: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	202, // 182: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	199, // 183: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 184: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	83,  // 185: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	48,  // 186: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 187: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	83,  // 188: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	203, // 189: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	204, // 190: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	52,  // 191: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	83,  // 192: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	83,  // 193: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	81,  // 194: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	81,  // 195: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 196: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	205, // 197: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	206, // 198: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	53,  // 199: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	54,  // 200: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	55,  // 201: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	207, // 202: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	22,  // 203: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	46,  // 204: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	51,  // 205: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	50,  // 206: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	208, // 207: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	209, // 208: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	210, // 209: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	211, // 210: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 211: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	212, // 212: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	213, // 213: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	214, // 214: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	215, // 215: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	216, // 216: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	217, // 217: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	218, // 218: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	219, // 219: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	220, // 220: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	203, // 221: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	221, // 222: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	222, // 223: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	223, // 224: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	224, // 225: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	225, // 226: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	226, // 227: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	49,  // 228: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	227, // 229: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	56,  // 230: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	228, // 231: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	61,  // 232: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	69,  // 233: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	229, // 234: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	65,  // 235: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	60,  // 236: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	68,  // 237: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	63,  // 238: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	59,  // 239: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	230, // 240: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	43,  // 241: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	231, // 242: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	232, // 243: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	233, // 244: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	234, // 245: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	44,  // 246: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	235, // 247: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	236, // 248: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	237, // 249: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	42,  // 250: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	238, // 251: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 252: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	239, // 253: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	197, // 254: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	219, // 255: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	211, // 256: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 257: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	83,  // 258: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	81,  // 259: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 260: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	240, // 261: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	40,  // 262: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	241, // 263: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	31,  // 264: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	47,  // 265: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	242, // 266: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	243, // 267: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	244, // 268: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	245, // 269: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	246, // 270: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	247, // 271: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	219, // 272: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	248, // 273: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	249, // 274: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	57,  // 275: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	250, // 276: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	62,  // 277: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	70,  // 278: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	251, // 279: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	64,  // 280: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	45,  // 281: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	252, // 282: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	253, // 283: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	254, // 284: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 285: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	74,  // 286: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	79,  // 287: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	74,  // 288: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	80,  // 289: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	72,  // 290: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	85,  // 291: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	292, // [292:292] is the sub-list for method output_type
+	292, // [292:292] is the sub-list for method input_type
+	292, // [292:292] is the sub-list for extension type_name
+	292, // [292:292] is the sub-list for extension extendee
+	0,   // [0:292] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -9739,7 +10104,7 @@ func file_granary_node_v1_node_proto_init() {
 	if File_granary_node_v1_node_proto != nil {
 		return
 	}
-	file_granary_node_v1_node_proto_msgTypes[30].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[31].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -9783,6 +10148,16 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListSiteRuns)(nil),
 		(*KnowledgeBaseCall_PreviewSite)(nil),
 		(*KnowledgeBaseCall_MoveDocument)(nil),
+		(*KnowledgeBaseCall_CreateConnector)(nil),
+		(*KnowledgeBaseCall_GetConnector)(nil),
+		(*KnowledgeBaseCall_ListConnectors)(nil),
+		(*KnowledgeBaseCall_UpdateConnector)(nil),
+		(*KnowledgeBaseCall_DeleteConnector)(nil),
+		(*KnowledgeBaseCall_RunConnector)(nil),
+		(*KnowledgeBaseCall_ListConnectorRuns)(nil),
+		(*KnowledgeBaseCall_CheckConnector)(nil),
+		(*KnowledgeBaseCall_PreviewConnector)(nil),
+		(*KnowledgeBaseCall_SyncItem)(nil),
 		(*KnowledgeBaseCall_Rebuild)(nil),
 		(*KnowledgeBaseCall_ControlRebuild)(nil),
 		(*KnowledgeBaseCall_PromoteRebuild)(nil),
@@ -9817,7 +10192,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[37].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[38].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -9843,6 +10218,11 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_SiteRun)(nil),
 		(*KnowledgeBaseReply_SiteRuns)(nil),
 		(*KnowledgeBaseReply_SitePreview)(nil),
+		(*KnowledgeBaseReply_Connector)(nil),
+		(*KnowledgeBaseReply_Connectors)(nil),
+		(*KnowledgeBaseReply_ConnectorRun)(nil),
+		(*KnowledgeBaseReply_ConnectorRuns)(nil),
+		(*KnowledgeBaseReply_ConnectorPreview)(nil),
 		(*KnowledgeBaseReply_Checked)(nil),
 		(*KnowledgeBaseReply_Feedback)(nil),
 		(*KnowledgeBaseReply_FeedbackList)(nil),
@@ -9866,7 +10246,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[56].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[57].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -9922,7 +10302,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[69].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[70].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -9956,7 +10336,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   79,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

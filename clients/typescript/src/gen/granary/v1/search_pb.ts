@@ -750,6 +750,8 @@ export type Hit = Message<"granary.v1.Hit"> & {
   metadata: { [key: string]: string };
 
   /**
+   * The URL of the document, or its link in the source of a connector.
+   *
    * @generated from field: string source_url = 17;
    */
   sourceUrl: string;

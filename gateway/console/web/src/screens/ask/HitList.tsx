@@ -23,6 +23,11 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
               {nameOf(hit)}
               {hit.page > 0 && `, page ${hit.page}`}
             </Anchor>
+            {/^https?:\/\//.test(hit.sourceUrl) && (
+              <Anchor href={hit.sourceUrl} target="_blank" rel="noreferrer" size="xs" ml="sm" underline="always">
+                Open in source
+              </Anchor>
+            )}
           </Text>
           <Text size="xs" c="dimmed" className="written">
             {trailOf(hit, nameOf(hit))}

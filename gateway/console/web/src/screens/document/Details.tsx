@@ -42,7 +42,7 @@ export function Details({ document, children }: { document: Document; children?:
     Added: <When time={document.createTime} />,
     Updated: <When time={document.updateTime} />,
     Expires: <When time={document.expireTime} />,
-    Website: document.site,
+    Connector: document.connector,
     File: document.file,
     Batch: document.batch,
   };

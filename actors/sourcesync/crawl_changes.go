@@ -1,4 +1,4 @@
-package sitesync
+package sourcesync
 
 import (
 	"cmp"
@@ -44,9 +44,9 @@ func unstableError() error {
 	return rejection(reasonEmpty, "the page lost its text during the sync, so its document was kept")
 }
 
-// inspect compares a fetched page with its document, and rejects a login form, an empty page or a
+// inspectPage compares a fetched page with its document, and rejects a login form, an empty page or a
 // redirect to a stub.
-func (r *Run) inspect(d *kb.Document, got fetch.Meta, body *site.Sample) (*change, error) {
+func (r *crawl) inspectPage(d *kb.Document, got fetch.Meta, body *site.Sample) (*change, error) {
 	c := &change{got: got, after: body.Summarize(d.Origin, got.MediaType), body: body}
 	var err error
 	if c.before, err = r.summarizeStored(d); err != nil {
@@ -64,7 +64,7 @@ func (r *Run) inspect(d *kb.Document, got fetch.Meta, body *site.Sample) (*chang
 }
 
 // summarizeStored inspects the source of a document's newest version.
-func (r *Run) summarizeStored(d *kb.Document) (site.Summary, error) {
+func (r *crawl) summarizeStored(d *kb.Document) (site.Summary, error) {
 	if d.Source.Size > site.MaxSample {
 		return site.Summary{Text: site.MaxSample, Fingerprint: sha256.Sum256([]byte(d.Source.SHA256))}, nil
 	}
@@ -80,8 +80,8 @@ func (r *Run) summarizeStored(d *kb.Document) (site.Summary, error) {
 	return stored.Summarize(d.Origin, cmp.Or(d.Source.MediaType, d.MediaType)), err
 }
 
-// hold keeps a change for [Run.applyChanges].
-func (r *Run) hold(address string, c *change) {
+// hold keeps a change for [crawl.applyChanges].
+func (r *crawl) hold(address string, c *change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if data, _ := c.body.Bytes(); r.heldBytes+len(data) <= maxHeldBytes {
@@ -94,7 +94,7 @@ func (r *Run) hold(address string, c *change) {
 
 // applyChanges adds the held changes, except those that would destroy content. It returns an error if
 // the run would delete or blank most documents, and then withdraws the deletions.
-func (r *Run) applyChanges(list *site.Listing) (stopped *kb.DocumentError) {
+func (r *crawl) applyChanges(list *site.Listing) (stopped *kb.DocumentError) {
 	r.rejectCollapsed()
 	shrunk := 0
 	for _, c := range r.held {
@@ -118,7 +118,7 @@ func (r *Run) applyChanges(list *site.Listing) (stopped *kb.DocumentError) {
 }
 
 // documentsAtStake counts the documents that the run may change or delete.
-func (r *Run) documentsAtStake(list *site.Listing) (n int) {
+func (r *crawl) documentsAtStake(list *site.Listing) (n int) {
 	for address, d := range r.known {
 		if r.ownsDocument(d) || list.Has(address) {
 			n++
@@ -129,7 +129,7 @@ func (r *Run) documentsAtStake(list *site.Listing) (n int) {
 
 // rejectCollapsed drops the changes that give different documents the same text, as a maintenance page
 // does. Aliases of one page, which were identical before, pass.
-func (r *Run) rejectCollapsed() {
+func (r *crawl) rejectCollapsed() {
 	type fingerprint = [sha256.Size]byte
 	first, collapsed := make(map[fingerprint]fingerprint), make(map[fingerprint]bool)
 	for _, c := range r.held {
@@ -149,7 +149,7 @@ func (r *Run) rejectCollapsed() {
 }
 
 // applyChange adds the held change of a page.
-func (r *Run) applyChange(list *site.Listing, p site.Page) error {
+func (r *crawl) applyChange(list *site.Listing, p site.Page) error {
 	c, d := r.held[p.URL], r.known[p.URL]
 	if c.body == nil {
 		return r.updateWithRetry(list, p, d, c)
@@ -168,7 +168,7 @@ func (r *Run) applyChange(list *site.Listing, p site.Page) error {
 
 // resolveRedirects marks the documents as gone whose pages redirect to another listed page. Several
 // redirects to one page need force, because outages and access restrictions look the same.
-func (r *Run) resolveRedirects() {
+func (r *crawl) resolveRedirects() {
 	for to, docs := range r.redirected {
 		for _, d := range docs {
 			if len(docs) == 1 || r.force {

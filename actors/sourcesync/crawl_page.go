@@ -1,4 +1,4 @@
-package sitesync
+package sourcesync
 
 import (
 	"cmp"
@@ -8,11 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/site"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -23,7 +21,7 @@ import (
 const pageAttempts = 3
 
 // syncPage adds a new page or holds the change of a known one, and records the outcome.
-func (r *Run) syncPage(list *site.Listing, p site.Page) {
+func (r *crawl) syncPage(list *site.Listing, p site.Page) {
 	var err error
 	if d := r.known[p.URL]; d == nil || !r.isUnchanged(d, p) {
 		err = r.updateWithRetry(list, p, d, nil)
@@ -32,7 +30,7 @@ func (r *Run) syncPage(list *site.Listing, p site.Page) {
 }
 
 // record records the outcome of a page.
-func (r *Run) record(p site.Page, err error) {
+func (r *crawl) record(p site.Page, err error) {
 	d := r.known[p.URL]
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,8 +59,8 @@ func (r *Run) record(p site.Page, err error) {
 	}
 }
 
-// updateWithRetry calls [Run.update], and retries if the server asks for that.
-func (r *Run) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document, approved *change) (err error) {
+// updateWithRetry calls [crawl.update], and retries if the server asks for that.
+func (r *crawl) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document, approved *change) (err error) {
 	if full := r.quotaError(); full != nil && d == nil {
 		return full
 	}
@@ -75,35 +73,8 @@ func (r *Run) updateWithRetry(list *site.Listing, p site.Page, d *kb.Document, a
 	return err
 }
 
-// quotaError returns the quota error that prevents adding documents, or nil.
-func (r *Run) quotaError() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.quotaErr == nil {
-		return nil
-	}
-	return &pipeline.Error{Stage: r.quotaErr.Stage, Reason: r.quotaErr.Reason, Message: r.quotaErr.Message}
-}
-
-// maxFailures is the number of page failures that a run records in detail.
-const maxFailures = 20
-
-// recordFailure records why a page was not synced. The caller holds r.mu.
-func (r *Run) recordFailure(address string, err error) {
-	e := ingest.DocumentError(err)
-	if kbErr, ok := errors.AsType[*kb.Error](err); ok {
-		e = kb.DocumentError{Reason: kbErr.Reason, Message: kbErr.Message, Stage: "add"}
-		if kbErr.Code == kb.CodeResourceExhausted && r.quotaErr == nil {
-			r.quotaErr = &e
-		}
-	}
-	if r.result.Failed++; len(r.result.Failures) < maxFailures {
-		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: wire.Truncate(address, 2048), Reason: e.Reason, Message: wire.Truncate(e.Message, 500)})
-	}
-}
-
 // isUnchanged reports whether the listing dates a page's last change before its last check.
-func (r *Run) isUnchanged(d *kb.Document, p site.Page) bool {
+func (r *crawl) isUnchanged(d *kb.Document, p site.Page) bool {
 	const margin = time.Minute // for clock skew, and the delay between fetching and adding a version
 	checked := d.VersionAt
 	for _, run := range r.Site.Runs { // a run adds a change at its end, but may have fetched it at its start
@@ -130,7 +101,7 @@ var errHeld = errors.New("the change is held")
 
 // update fetches a page. It adds the page if document d is nil, and holds a change of d. approved is the
 // held change if this is the second fetch.
-func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document, approved *change) error {
+func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved *change) error {
 	w, err := r.cfg.Blobs.CreateBlob(r.ctx, r.scope.Tenant)
 	if err != nil {
 		return err
@@ -158,7 +129,7 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document, approved *
 	if _, inspectable := body.Bytes(); d == nil || d.Source.Blob == "" || !inspectable {
 		return r.add(p, d, got, w)
 	}
-	c, err := r.inspect(d, got, body)
+	c, err := r.inspectPage(d, got, body)
 	switch {
 	case err != nil:
 		return err
@@ -172,7 +143,7 @@ func (r *Run) update(list *site.Listing, p site.Page, d *kb.Document, approved *
 }
 
 // add commits a page's blob, and asks the knowledge base to add it as a document or as a new version.
-func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, w journal.BlobWriter) error {
+func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, w journal.BlobWriter) error {
 	blob, err := w.Commit(r.ctx)
 	if err != nil {
 		return err
@@ -181,23 +152,11 @@ func (r *Run) add(p site.Page, d *kb.Document, got fetch.Meta, w journal.BlobWri
 	if d == nil {
 		spec.DisplayName = pageName(p.URL) // an existing document keeps its name
 	}
-	ctx, span := r.cfg.Tracer.StartLinked(r.ctx, "site_page")
-	defer span.End("")
-	m, err := r.ask(ctx, &nodev1.KnowledgeBaseCall{
-		Header: r.header(blob.ID),
+	_, err = r.addBlob(blob.ID, "site_page", &nodev1.KnowledgeBaseCall{
 		Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{Spec: spec, Site: r.Site.ID, SiteRun: r.Number,
 			Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256, Url: p.URL,
 				MediaType: got.MediaType, Etag: got.ETag, LastModified: got.LastModified}}}})
-	if err != nil {
-		return err // the blob may be claimed; if it is not, it is garbage-collected
-	}
-	if m.GetError() != nil || m.GetAddDocument().GetDuplicate() {
-		_ = r.cfg.Blobs.DeleteBlob(r.ctx, r.scope.Tenant, blob.ID) // on failure it is garbage-collected
-	}
-	if m.GetError() != nil {
-		return wire.ErrorOf(m.GetError())
-	}
-	return nil
+	return err
 }
 
 // pageName returns the display name of a page: its path and query.

@@ -1,0 +1,163 @@
+package actors_test
+
+import (
+	"context"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"granary.dev/granary/actors/sourcesync"
+	"granary.dev/granary/internal/connector"
+)
+
+// drive is a source with stable ids, a change log, permissions and groups. Tests inject its faults.
+type drive struct {
+	mu       sync.Mutex
+	files    map[string]driveFile // by id
+	groups   map[string][]string
+	log      []string // ids, in the order of their changes
+	oldest   int      // cursors below it have expired
+	password string
+	fetched  int
+	// fault is asked before each listed item ("list"), fetch and group. It may block.
+	fault func(ctx context.Context, step string) error
+}
+
+type driveFile struct {
+	path, text string
+	readers    []string // nil: the permissions cannot be read
+}
+
+func newDrive() *drive {
+	return &drive{files: map[string]driveFile{}, groups: map[string][]string{}, password: "hunter2"}
+}
+
+func (d *drive) sources() sourcesync.Sources {
+	return sourcesync.Sources{MaxBytes: 1000, NewClient: func() *http.Client { return &http.Client{Transport: &http.Transport{}} },
+		Types: []connector.Type{{Name: "drive", Permissions: true,
+			Settings: []connector.Setting{{Name: "url", URL: true, Required: true}, {Name: "password", Secret: true}},
+			New: func(c connector.Config) (connector.Connector, error) {
+				return driveReader{d, c.Values["password"]}, nil
+			}}}}
+}
+
+func (d *drive) change(edit func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	edit()
+}
+
+func (d *drive) put(id string, f driveFile) {
+	d.change(func() { d.files[id], d.log = f, append(d.log, id) })
+}
+
+func (d *drive) remove(id string) {
+	d.change(func() {
+		delete(d.files, id)
+		d.log = append(d.log, id)
+	})
+}
+
+func (d *drive) failWith(fault func(ctx context.Context, step string) error) {
+	d.change(func() { d.fault = fault })
+}
+
+type driveReader struct {
+	*drive
+	given string
+}
+
+func (d driveReader) step(ctx context.Context, name string) error {
+	d.mu.Lock()
+	fault, accepted := d.fault, d.given == d.password
+	d.mu.Unlock()
+	if !accepted {
+		return connector.SettingErrorf(connector.WrongCredentials, "password", "the password was rejected")
+	}
+	if fault == nil {
+		return nil
+	}
+	return fault(ctx, name)
+}
+
+func (d driveReader) Check(ctx context.Context) error { return d.step(ctx, "check") }
+
+func (d driveReader) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
+	d.mu.Lock()
+	ids, cursor := slices.Sorted(maps.Keys(d.files)), len(d.log)
+	d.mu.Unlock()
+	return strconv.Itoa(cursor), d.visit(ctx, ids, yield)
+}
+
+func (d driveReader) Changes(ctx context.Context, cursor string, yield func(connector.Item) error) (string, error) {
+	from, _ := strconv.Atoi(cursor)
+	d.mu.Lock()
+	ids, expired := slices.Clone(d.log[from:]), from < d.oldest
+	d.mu.Unlock()
+	if expired {
+		return "", connector.Errorf(connector.CursorExpired, "expired")
+	}
+	return strconv.Itoa(from + len(ids)), d.visit(ctx, ids, yield)
+}
+
+func (d driveReader) visit(ctx context.Context, ids []string, yield func(connector.Item) error) error {
+	for _, id := range ids {
+		if err := d.step(ctx, "list"); err != nil {
+			return err
+		}
+		d.mu.Lock()
+		f, exists := d.files[id]
+		d.mu.Unlock()
+		item := connector.Item{ID: id, Deleted: !exists, Path: f.path, Fingerprint: f.text, Link: "https://drive.example.com/" + f.path,
+			Access: &connector.Access{Allow: [][]string{f.readers}}}
+		if f.readers == nil {
+			item.Warning = "forbidden"
+		}
+		if err := yield(item); err != nil {
+			return err
+		}
+	}
+	return d.step(ctx, "list")
+}
+
+func (d driveReader) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser, error) {
+	if err := d.step(ctx, "fetch"); err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f, exists := d.files[item.ID]
+	if !exists {
+		return nil, connector.Errorf(connector.Gone, "gone")
+	}
+	d.fetched++
+	return io.NopCloser(strings.NewReader(f.text)), nil
+}
+
+func (d driveReader) Members(ctx context.Context, id string) ([]string, error) {
+	if err := d.step(ctx, "group"); err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.groups[id], nil
+}
+
+func throttled(d time.Duration) error {
+	return &connector.Error{Kind: connector.Throttled, Message: "slow down", RetryAfter: d}
+}
+
+// failingAt fails one kind of step.
+func failingAt(step string, err error) func(context.Context, string) error {
+	return func(_ context.Context, at string) error {
+		if at == step {
+			return err
+		}
+		return nil
+	}
+}

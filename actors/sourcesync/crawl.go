@@ -1,0 +1,185 @@
+package sourcesync
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/connector/website"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/site"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// crawl is the part of a run that reads a website. Pages have no ids or fingerprints, so only fetching them shows
+// what changed, moved or broke. Its fields are guarded by Run.mu.
+type crawl struct {
+	*Run
+	missing    []string           // URLs that are listed but do not exist
+	needLogin  []string           // URLs without a document that redirect to a login page
+	duplicates []string           // URLs without a document that are copies of another page
+	held       map[string]*change // by page URL
+	heldBytes  int
+	redirected map[string][]*kb.Document // by the listed page that their pages redirect to
+}
+
+// newCrawl makes the run's requests carry the website's secret headers.
+func newCrawl(r *Run) *crawl {
+	if header, _ := website.Header(r.connection().Secrets); len(header) > 0 { // validated when they were stored
+		r.ctx = fetch.WithHeader(r.ctx, r.Site.Address, header)
+	}
+	r.ctx = site.WithPacing(r.ctx, r.pacer.wait)
+	return &crawl{Run: r, held: make(map[string]*change), redirected: make(map[string][]*kb.Document)}
+}
+
+// selects reports whether the connector's patterns select a page.
+func (r *crawl) selects(address string) bool {
+	u, err := url.Parse(address)
+	return err != nil || r.patterns.selects(strings.Trim(u.Path, "/"))
+}
+
+// run syncs the website.
+func (r *crawl) run() {
+	list, err := r.cfg.Crawler.List(r.ctx, r.Site.Address, r.Site.Pages)
+	if err != nil {
+		e := ingest.DocumentError(err)
+		r.result.Error = &e
+		return
+	}
+	r.result.Notes, r.result.Forbidden = list.Notes, len(list.Forbidden)
+	r.followRedirects(list)
+	pages := r.pagesToSync(list)
+	r.listed.Store(int32(len(pages)))
+	r.forEachPage(pages, func(p site.Page) {
+		r.syncPage(list, p)
+		r.done.Add(1)
+	})
+	if r.unreachable == nil { // otherwise their redirects are unknown, so they may only have moved
+		for _, d := range r.unlistedDocuments(list) {
+			r.gone = append(r.gone, d.ID)
+		}
+	}
+	r.resolveRedirects()
+	stopped := r.applyChanges(list)
+	r.result.Error = cmp.Or(r.unreachable, stopped, r.quotaErr)
+	if len(r.needLogin) > 0 {
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped because of a redirect to a login page, such as %.500s", len(r.needLogin), slices.Min(r.needLogin)))
+	}
+	if len(r.duplicates) > 0 {
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d skipped as duplicates of other pages, such as %.500s", len(r.duplicates), slices.Min(r.duplicates)))
+	}
+	if len(r.missing) > 0 {
+		r.result.Notes = append(r.result.Notes, fmt.Sprintf("%d listed but not found, such as %.500s", len(r.missing), slices.Min(r.missing)))
+	}
+}
+
+// unlistedDocuments returns the website's documents whose pages are excluded, or missing from a listing
+// that is complete.
+func (r *crawl) unlistedDocuments(list *site.Listing) (docs []*kb.Document) {
+	for address, d := range r.known {
+		if r.ownsDocument(d) && (!list.Partial && !list.Has(address) || !r.selects(address)) {
+			docs = append(docs, d)
+		}
+	}
+	return docs
+}
+
+// pagesToSync returns the listed pages. If the listing is partial, it adds the pages of earlier syncs.
+func (r *crawl) pagesToSync(list *site.Listing) []site.Page {
+	pages := slices.Clone(list.Pages)
+	for address, d := range r.known {
+		if r.ownsDocument(d) && list.Partial && !list.Has(address) && list.Allows(address) {
+			pages = append(pages, site.Page{URL: address})
+		}
+	}
+	all := len(pages)
+	pages = slices.DeleteFunc(pages, func(p site.Page) bool { return !r.selects(p.URL) })
+	r.result.Skipped = all - len(pages)
+	return pages
+}
+
+// forEachPage visits pages concurrently. It stops early if the website is unreachable or the run is
+// canceled.
+func (r *crawl) forEachPage(pages []site.Page, visit func(site.Page)) {
+	work := make(chan site.Page)
+	var workers sync.WaitGroup
+	for range site.PerHost {
+		workers.Go(func() {
+			for p := range work {
+				visit(p)
+			}
+		})
+	}
+	for _, p := range pages {
+		if r.isUnreachable() {
+			break
+		}
+		select {
+		case work <- p:
+			continue
+		case <-r.ctx.Done():
+		}
+		break
+	}
+	close(work)
+	workers.Wait()
+}
+
+// followRedirects requests the pages that are no longer listed. If exactly one redirects to a new listed
+// page, its document moves to that URL.
+func (r *crawl) followRedirects(list *site.Listing) {
+	var pages []site.Page
+	for _, d := range r.unlistedDocuments(list) {
+		if list.Allows(d.Origin) && r.selects(d.Origin) {
+			pages = append(pages, site.Page{URL: d.Origin})
+		}
+	}
+	moved := make(map[string][]string) // new URL → old URLs
+	r.forEachPage(pages, func(p site.Page) {
+		got, err := r.cfg.Crawler.Fetch(r.ctx, list, p, fetch.Validators{}, io.Discard)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.recordResponse(err); err == nil && list.Has(got.FinalURL) && r.known[got.FinalURL] == nil {
+			moved[got.FinalURL] = append(moved[got.FinalURL], p.URL)
+		}
+	})
+	for to, sources := range moved {
+		if from := sources[0]; len(sources) == 1 && r.move(r.known[from], to) == nil {
+			r.known[to] = r.known[from]
+			delete(r.known, from)
+		}
+	}
+}
+
+// move asks the knowledge base to change a document's origin to its page's new URL.
+func (r *crawl) move(d *kb.Document, to string) error {
+	m := &nodev1.MoveDocument{DocumentId: d.ID, Origin: to, Site: r.Site.ID, SiteRun: r.Number}
+	if d.Name == pageName(d.Origin) {
+		m.DisplayName = pageName(to)
+	}
+	reply, err := r.ask(r.ctx, &nodev1.KnowledgeBaseCall{Header: r.header(fmt.Sprintf("%s/%d/%s/%s", r.Site.ID, r.Number, d.ID, to)),
+		Operation: &nodev1.KnowledgeBaseCall_MoveDocument{MoveDocument: m}})
+	if err == nil && reply.GetError() != nil {
+		err = wire.ErrorOf(reply.GetError())
+	}
+	return err
+}
+
+// recordResponse counts consecutive pages without a response. The caller holds r.mu.
+func (r *crawl) recordResponse(err error) {
+	e, failed := errors.AsType[*pipeline.Error](err)
+	if s, isStatus := errors.AsType[*fetch.StatusError](err); !failed || !e.Retryable || isStatus && !s.IsThrottled() {
+		r.failedInARow = 0
+		return
+	}
+	r.countNoResponse("the website did not respond for %d pages in a row, so the remaining pages were skipped: %s", err)
+}

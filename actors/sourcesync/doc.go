@@ -1,0 +1,18 @@
+// Package sourcesync syncs an external source into a knowledge base. A [Run] lists the source's items, fetches those
+// that may have changed, and reports the ones that are gone. It reads a website by crawling it, and any other source
+// through package connector.
+//
+// Authority: none. A run works off the mailbox, on a snapshot of the documents. It changes the knowledge
+// base only through idempotent calls, and the knowledge base decides what to do with its [Result].
+//
+// Invariants:
+//   - An item counts as gone only if the listing is complete and the source responded throughout.
+//   - A run reports as gone only documents that its connector added.
+//   - A cursor advances only with the result of a run that stored every change before it. An interrupted run starts
+//     again, and fingerprints keep it from fetching anything twice.
+//   - A document is added together with its access rule, after the groups that the rule names. A permission change
+//     is stored even if the item's content cannot be fetched. What cannot be read or stored admits nobody.
+//   - A login page, or one text served for several different pages, never replaces a document.
+//   - Without force, a run does not delete most documents, and a crawl does not blank or shrink most of them.
+//   - A started run is registered in [ingest.Runs], so that an erasure waits for it.
+package sourcesync

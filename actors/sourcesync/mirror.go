@@ -1,0 +1,211 @@
+package sourcesync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"hash/maphash"
+	"net/http"
+	"sync"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+const (
+	workers   = 4  // items that a run syncs concurrently
+	queueSize = 64 // items that wait for one worker
+	// maxListed ends a listing that never would.
+	maxListed = 10_000_000
+	// throttleAttempts is how often a listing or a fetch starts while the source keeps throttling.
+	throttleAttempts = 3
+	// A scheduled run lists everything if the last full listing is this old. It repairs what changes do not show.
+	fullListingInterval        = 24 * time.Hour
+	partialFullListingInterval = time.Hour // for a source whose changes lack deletions or permissions
+)
+
+// mirror is the part of a run that reads a source through package connector. It streams the listing, and holds only
+// an entry for each document.
+type mirror struct {
+	*Run
+	typ    connector.Type
+	source connector.Connector
+	groups *groupSync
+
+	// Guarded by Run.mu.
+	present   map[string]bool // by origin: whether a document's item was last listed as existing
+	unsettled bool            // a change was not stored, so the cursor must not pass it
+	stale     bool            // a permission change may not have been stored
+	notBefore time.Time
+	warned    int
+	warning   string // the first one, with its path
+}
+
+func newMirror(r *Run) *mirror { return &mirror{Run: r, present: make(map[string]bool)} }
+
+// open makes the connector. The caller closes its connections with the returned function.
+func (m *mirror) open() (closeIdle func(), err error) {
+	if m.typ, err = m.cfg.findType(m.connection().Type); err != nil {
+		return nil, err
+	}
+	guarded := m.cfg.NewClient()
+	client := &http.Client{Transport: pacedTransport{next: guarded.Transport, pacer: m.pacer, counts: &m.cfg.counts}, CheckRedirect: guarded.CheckRedirect}
+	m.source, err = m.typ.Open(connector.Config{Values: allSettings(m.Site), Client: client})
+	return guarded.CloseIdleConnections, err
+}
+
+// run syncs the source.
+func (m *mirror) run() {
+	next := m.Site.Checkpoint
+	m.checkpoint = &next
+	closeIdle, err := m.open()
+	if err != nil {
+		m.result.Error = describeError(err)
+		return
+	}
+	defer closeIdle()
+	m.groups = newGroupSync(m)
+	cursor, err := m.listWithRetries()
+	if m.warned > 0 {
+		m.note("%d with permissions that could not be read completely, such as %.800s", m.warned, m.warning)
+	}
+	if err == nil && m.unreachable == nil {
+		m.groups.finish()
+	}
+	complete := err == nil && m.unreachable == nil
+	if complete {
+		m.gone = m.goneDocuments()
+	}
+	if m.result.Error = cmp.Or(m.unreachable, m.quotaErr); err != nil && m.unreachable == nil {
+		m.result.Error = describeError(err)
+		m.result.Error.Stage = "list"
+	}
+	m.advance(&next, cursor, complete)
+}
+
+// advance moves the checkpoint as far as the run has stored what it listed.
+func (m *mirror) advance(next *kb.Checkpoint, cursor string, complete bool) {
+	full := !m.result.Incremental
+	next.NotBefore = m.notBefore
+	switch {
+	case complete && !m.unsettled:
+		if next.Cursor = cursor; full {
+			next.Listed = m.begun
+		}
+	case full:
+		next.Cursor = ""
+	}
+	switch {
+	case !m.typ.Permissions || m.connection().Settings["permissions"] == "ignore":
+		next.Permissions = time.Time{}
+	case complete && !m.stale && (full || !m.typ.PartialChanges):
+		next.Permissions = m.begun
+	}
+}
+
+// listWithRetries syncs the source's changes or all its items. It lists everything if the cursor has expired, and
+// starts again after the source has throttled.
+func (m *mirror) listWithRetries() (string, error) {
+	m.result.Incremental = m.canListChanges()
+	for attempt := 1; ; attempt++ {
+		cursor, err := m.listAndSync()
+		if m.result.Incremental && connector.KindOf(err) == connector.CursorExpired {
+			m.result.Incremental = false
+			m.note("the source no longer has the changes since the previous run, so everything was listed")
+		} else if m.isUnreachable() || !m.waitIfThrottled(err, attempt) {
+			return cursor, err
+		}
+		clear(m.present)
+		m.unsettled, m.stale, m.warned = false, false, 0
+		m.result = kb.SiteResult{Incremental: m.result.Incremental, Notes: m.result.Notes}
+		m.listed.Store(0)
+		m.done.Store(0)
+	}
+}
+
+func (m *mirror) canListChanges() bool {
+	interval := fullListingInterval
+	if m.typ.PartialChanges {
+		interval = partialFullListingInterval
+	}
+	_, can := m.source.(connector.ChangeLister)
+	return can && !m.all && m.Site.Checkpoint.Cursor != "" && m.begun.Sub(m.Site.Checkpoint.Listed) < interval
+}
+
+// waitIfThrottled reports whether to try again after err, and waits as long as the source has asked. If it gives up on
+// a throttling source, it ends the run.
+func (m *mirror) waitIfThrottled(err error, attempt int) bool {
+	delay, throttled := throttledFor(err)
+	if !throttled {
+		return false
+	}
+	if attempt >= throttleAttempts || delay > maxPause {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.unreachable, m.notBefore = describeError(err), m.cfg.Core.Now().Add(delay)
+		return false
+	}
+	delay = max(delay, time.Duration(attempt)*10*time.Second)
+	m.pacer.pause(delay)
+	return grain.Sleep(m.ctx, delay) == nil
+}
+
+var errStopped = errors.New("sourcesync: the run has given up")
+
+// listAndSync hands the listed items to workers. All versions of one item go to the same worker, so the last counts.
+func (m *mirror) listAndSync() (cursor string, err error) {
+	var queues [workers]chan connector.Item
+	var running sync.WaitGroup
+	defer running.Wait()
+	for i := range queues {
+		queues[i] = make(chan connector.Item, queueSize)
+		defer close(queues[i])
+		running.Go(func() {
+			for item := range queues[i] {
+				m.syncItem(item)
+				m.done.Add(1)
+			}
+		})
+	}
+	seed := maphash.MakeSeed()
+	return m.list(m.ctx, func(item connector.Item) error {
+		if m.isUnreachable() {
+			return errStopped
+		}
+		queues[maphash.String(seed, item.ID)%workers] <- item // a worker drains its queue even after a cancellation
+		return nil
+	})
+}
+
+// list calls visit for the source's changes or for all its items.
+func (m *mirror) list(ctx context.Context, visit func(connector.Item) error) (cursor string, err error) {
+	yield := func(item connector.Item) error {
+		if m.listed.Add(1) > maxListed {
+			return connector.Errorf(connector.TooLarge, "the source lists more than %d items; choose a smaller folder", maxListed)
+		}
+		return cmp.Or(ctx.Err(), visit(item))
+	}
+	if m.result.Incremental {
+		cursor, err = m.source.(connector.ChangeLister).Changes(ctx, m.Site.Checkpoint.Cursor, yield)
+	} else {
+		cursor, err = m.source.List(ctx, yield)
+	}
+	return cursor, sourceError(err)
+}
+
+// isGone reports whether a complete listing has shown that a document's item is deleted or excluded.
+func (m *mirror) isGone(d *kb.Document) bool {
+	present, listed := m.present[d.Origin]
+	return m.ownsDocument(d) && !present && (listed || !m.result.Incremental)
+}
+
+func (m *mirror) goneDocuments() (ids []string) {
+	for _, d := range m.known {
+		if m.isGone(d) {
+			ids = append(ids, d.ID)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,256 @@
+package sourcesync
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// originPrefix starts the origins of a connector's documents. The item's id follows.
+func originPrefix(connectorID string) string { return "connector://" + connectorID + "/" }
+
+// storable returns s, or its hash if it is long or not printable.
+func storable(s string, maxBytes int) string {
+	if len(s) <= maxBytes && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl) {
+		return s
+	}
+	sum := sha256.Sum256([]byte(s))
+	return "sha256:" + hex.EncodeToString(sum[:])
+}
+
+// printable makes text from a source fit for names and messages.
+func printable(s string, maxBytes int) string {
+	return wire.Truncate(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, strings.ToValidUTF8(s, "\uFFFD")), maxBytes)
+}
+
+// safeLink returns a link if it is a web address without credentials, because clients render it.
+func safeLink(link string) string {
+	u, err := url.Parse(link)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || len(link) > 2048 || !utf8.ValidString(link) {
+		return ""
+	}
+	return link
+}
+
+// wanted is what an item's document should look like.
+type wanted struct {
+	origin, name string
+	rule         *kb.AccessRule
+	item         kb.SourceItem
+}
+
+func (w *wanted) ruleID() string {
+	if w.rule == nil {
+		return ""
+	}
+	return w.rule.ID
+}
+
+// hasContent reports whether a document has the item's content, as far as fingerprints tell.
+func hasContent(d *kb.Document, item connector.Item) bool {
+	return d != nil && d.Item != nil && item.Fingerprint != "" && d.Item.Fingerprint == storable(item.Fingerprint, 256)
+}
+
+// hasDescription reports whether a document has the item's name, link and permissions.
+func (m *mirror) hasDescription(d *kb.Document, w *wanted) bool {
+	return m.ownsDocument(d) && d.Item != nil && d.Name == w.name && d.Item.Link == w.item.Link &&
+		d.Item.SetsAccess == w.item.SetsAccess && (w.rule == nil || d.Rule == w.rule.ID)
+}
+
+// match returns an item's origin and document, and records whether the document is to stay.
+func (m *mirror) match(item connector.Item) (origin string, d *kb.Document, selected bool) {
+	origin, selected = originPrefix(m.Site.ID)+storable(item.ID, 2048), !item.Deleted && m.patterns.selects(item.Path)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if d = m.known[origin]; d != nil {
+		m.present[d.Origin] = selected
+	}
+	if !selected && !item.Deleted {
+		m.result.Skipped++
+	}
+	return origin, d, selected
+}
+
+// syncItem brings an item's document up to date, and records the outcome.
+func (m *mirror) syncItem(item connector.Item) {
+	if m.ctx.Err() != nil || m.isUnreachable() {
+		return
+	}
+	origin, d, selected := m.match(item)
+	if !selected {
+		return
+	}
+	w := &wanted{origin: origin, name: printable(cmp.Or(item.Path, item.ID), 1000),
+		item: kb.SourceItem{Fingerprint: storable(item.Fingerprint, 256), Link: safeLink(item.Link), SetsAccess: item.Access != nil}}
+	described := false
+	err := m.guard(func() (err error) {
+		if w.rule, err = m.ruleFor(item, w.name); err == nil && d != nil && !m.hasDescription(d, w) {
+			err = m.put(w, item, nil) // first, so that a revoked permission does not depend on the fetch
+		}
+		if described = err == nil; !described || hasContent(d, item) {
+			return err
+		}
+		return m.fetchWithRetries(item, w, d == nil)
+	})
+	m.record(w.name, err, described)
+}
+
+// ruleFor converts an item's permissions, and stores the groups that they name.
+func (m *mirror) ruleFor(item connector.Item, name string) (*kb.AccessRule, error) {
+	if item.Access == nil {
+		return nil, nil
+	}
+	rule, warning := m.groups.convert(item.Access)
+	if warning = cmp.Or(item.Warning, warning); warning != "" {
+		m.mu.Lock()
+		if m.warned++; m.warned == 1 {
+			m.warning = name + ": " + printable(warning, 300)
+		}
+		m.unsettled = m.unsettled || item.Warning != "" && rule.Size() == 0 // the next run may be able to read them
+		m.mu.Unlock()
+	}
+	return rule, m.groups.ensure(rule)
+}
+
+// record records the outcome of an item. described means that its permissions are up to date.
+func (m *mirror) record(name string, err error, described bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil {
+		m.result.Unchanged++ // the knowledge base subtracts the items that the run added or changed
+		return
+	}
+	m.recordFailure(name, err)
+	kind := connector.KindOf(err)
+	// Fetching these again would not help. They wait for a change or for the next full listing.
+	permanent := kind == connector.TooLarge || kind == connector.MissingScope || kind == connector.Unsupported
+	m.unsettled, m.stale = m.unsettled || !permanent, m.stale || !described
+	switch kind {
+	case connector.WrongCredentials:
+		m.unreachable = describeError(err)
+	case connector.Unavailable:
+		m.countNoResponse("the source failed for %d items in a row, so the run was stopped: %s", err)
+	}
+}
+
+func (m *mirror) note(format string, args ...any) {
+	m.result.Notes = append(m.result.Notes, fmt.Sprintf(format, args...))
+}
+
+func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool) error {
+	if full := m.quotaError(); full != nil && isNew {
+		return full
+	}
+	for attempt := 1; ; attempt++ {
+		blob, err := m.fetch(item)
+		if err == nil {
+			return m.put(w, item, &blob)
+		}
+		if !m.waitIfThrottled(err, attempt) {
+			return err
+		}
+	}
+}
+
+// fetch copies an item's content into a blob.
+func (m *mirror) fetch(item connector.Item) (blob journal.BlobInfo, err error) {
+	limit := min(cmp.Or(m.cfg.MaxBytes, kb.MaxFileBytes), kb.MaxFileBytes)
+	tooLarge := connector.Errorf(connector.TooLarge, "the item exceeds the size limit of %d bytes; exclude it, or ask an operator to raise fetch.max_bytes", limit)
+	if item.Size > limit {
+		return blob, tooLarge
+	}
+	body, err := m.source.Fetch(m.ctx, item)
+	if err != nil {
+		return blob, sourceError(err)
+	}
+	defer func() { _ = body.Close() }()
+	w, err := m.cfg.Blobs.CreateBlob(m.ctx, m.scope.Tenant)
+	if err != nil {
+		return blob, err
+	}
+	defer w.Abort()
+	switch n, err := io.Copy(w, sourceReader{io.LimitReader(body, limit+1)}); {
+	case err != nil:
+		return blob, err
+	case n > limit:
+		return blob, tooLarge
+	}
+	m.mu.Lock()
+	m.failedInARow = 0
+	m.mu.Unlock()
+	return w.Commit(m.ctx)
+}
+
+// sourceReader tells the errors of the source from those of the store.
+type sourceReader struct{ io.Reader }
+
+func (r sourceReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err == io.EOF { //nolint:errorlint // only the bare error ends a stream
+		return n, err
+	}
+	return n, sourceError(err)
+}
+
+// put asks the knowledge base to store an item: with a blob its content, and otherwise its name, link and permissions.
+func (m *mirror) put(w *wanted, item connector.Item, blob *journal.BlobInfo) error {
+	doc := &nodev1.AddDocument{Site: m.Site.ID, SiteRun: m.Number, Spec: &granaryv1.DocumentSpec{
+		KnowledgeBase: wire.KBName(m.kbID), Origin: w.origin, DisplayName: w.name, MediaType: printable(item.MediaType, 255), Access: wire.AccessRuleProto(w.rule)}}
+	call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SyncItem{SyncItem: &nodev1.SyncItem{
+		Document: doc, Attempt: m.Attempt, Fingerprint: w.item.Fingerprint, Link: w.item.Link}}}
+	if blob == nil {
+		call.Header = m.header("")
+		reply, err := m.ask(m.ctx, call)
+		if err != nil {
+			return err
+		}
+		if reply.GetError() != nil {
+			return wire.ErrorOf(reply.GetError())
+		}
+		m.remember(w, reply.GetAddDocument(), false)
+		return nil
+	}
+	doc.Source = &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256}
+	if !item.Modified.IsZero() { // dates the document unless its name or properties do
+		doc.Source.LastModified = item.Modified.UTC().Format(http.TimeFormat)
+	}
+	stored, err := m.addBlob(blob.ID, "connector_item", call)
+	if err == nil {
+		m.remember(w, stored, true)
+	}
+	return err
+}
+
+// remember updates the run's snapshot of a document, because the listing may bring its item again.
+func (m *mirror) remember(w *wanted, stored *nodev1.AddDocumentResult, withContent bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	item := w.item
+	if old := m.known[w.origin]; !withContent {
+		if item.Fingerprint = ""; old.Item != nil {
+			item.Fingerprint = old.Item.Fingerprint
+		}
+	}
+	m.known[w.origin] = &kb.Document{ID: wire.ResourceID(stored.GetDocument().GetName()), Origin: w.origin, Site: m.Site.ID, Name: w.name, Rule: w.ruleID(), Item: &item}
+	m.present[w.origin] = true
+	m.groups.use(w.origin, w.rule)
+}

@@ -1,0 +1,236 @@
+package sourcesync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/site"
+	"granary.dev/granary/internal/tracing"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// Config is what the runs of a node share. It must not be copied.
+type Config struct {
+	Sources
+	Crawler *site.Crawler
+	Blobs   journal.BlobStore
+	Core    *grain.Config
+	Runs    *ingest.Runs    // so that an erasure waits for a run
+	Tracer  *tracing.Tracer // may be nil
+	Logger  *slog.Logger
+
+	counts counts
+}
+
+// Sources are the types of connectors other than websites, and their way to the network.
+type Sources struct {
+	Types []connector.Type
+	// NewClient returns a client that passes every request through the address guard. A run closes its idle connections.
+	NewClient func() *http.Client
+	MaxBytes  int64 // of one item; 0: that of an upload
+}
+
+// Result is the message with which a run ends.
+type Result struct {
+	Run        *Run
+	Gone       []string       // IDs of the documents whose items are gone
+	Checkpoint *kb.Checkpoint // nil for a website
+	kb.SiteResult
+}
+
+// Run is one sync of a source. It runs off the mailbox: it lists the items, fetches those that may have
+// changed, and asks the knowledge base to add them.
+type Run struct {
+	Site    *kb.Site // immutable
+	Number  int64
+	Attempt string // tells this start of the run from earlier ones
+	Cancel  context.CancelFunc
+
+	ctx      context.Context
+	cfg      *Config
+	scope    journal.Scope
+	kbID     string
+	begun    time.Time
+	all      bool // list or request everything, even if the source can tell what is unchanged
+	force    bool // the caller has confirmed a mass loss
+	patterns patterns
+	pacer    *pacer
+	tell     func(any)
+
+	listed, done atomic.Int32
+	mu           sync.Mutex
+	known        map[string]*kb.Document // by origin
+	result       kb.SiteResult
+	checkpoint   *kb.Checkpoint
+	gone         []string          // IDs of the documents whose items are gone
+	quotaErr     *kb.DocumentError // set once a quota rejects an item
+	failedInARow int               // consecutive items without a response
+	unreachable  *kb.DocumentError // set once the source has stopped responding
+}
+
+// NewRun prepares a sync, or with an empty run a check or a preview. It reads k, so call it on the knowledge
+// base's mailbox. A run that was started ends by telling a [Result].
+func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Site, run *kb.SiteRun, tell func(any)) *Run {
+	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, Attempt: uuid.NewString(),
+		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document)}
+	c := r.connection()
+	r.patterns, r.pacer = newPatterns(c.Include, c.Exclude), newPacer(c.RequestsPerMinute)
+	prefix := originPrefix(s.ID)
+	if s.IsWebsite() {
+		prefix = "http"
+	}
+	for d := range k.All {
+		if d.State != kb.StateDeleting && strings.HasPrefix(d.Origin, prefix) {
+			r.known[d.Origin] = d
+		}
+	}
+	r.ctx, r.Cancel = context.WithCancel(ctx)
+	return r
+}
+
+func (r *Run) connection() *kb.Connection { return connectionOf(r.Site) }
+
+// Start starts the run in the background. It tells a [Result] at the end, unless it was canceled.
+func (r *Run) Start() {
+	ended := r.cfg.Runs.Begin(r.scope, "site/"+r.Site.ID)
+	go func() {
+		defer ended()
+		if err := r.guard(r.run); err != nil {
+			r.gone, r.checkpoint = nil, nil
+			r.result.Error = &kb.DocumentError{Reason: kb.ReasonCrashed, Stage: "list", Message: "the sync failed unexpectedly; see the server log"}
+		}
+		if r.ctx.Err() == nil {
+			r.tell(&Result{Run: r, Gone: r.gone, Checkpoint: r.checkpoint, SiteResult: r.result})
+		}
+	}()
+}
+
+func (r *Run) run() error {
+	if r.Site.IsWebsite() {
+		newCrawl(r).run()
+	} else {
+		newMirror(r).run()
+	}
+	return nil
+}
+
+// guard turns a panic into an error, because connectors parse what other servers send.
+func (r *Run) guard(f func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			r.cfg.Logger.Error("connector panicked", "connector", r.Site.ID, "reason", p, "stack", string(debug.Stack()))
+			err = grain.InternalError()
+		}
+	}()
+	return f()
+}
+
+// Progress returns how many items the run has listed, and how many of them it has processed.
+func (r *Run) Progress() (listed, done int32) { return r.listed.Load(), r.done.Load() }
+
+// ownsDocument reports whether this connector added the document.
+func (r *Run) ownsDocument(d *kb.Document) bool {
+	return d != nil && r.Site.ID != "" && d.Site == r.Site.ID
+}
+
+// quotaError returns the quota error that prevents adding documents, or nil.
+func (r *Run) quotaError() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.quotaErr == nil {
+		return nil
+	}
+	return &pipeline.Error{Stage: r.quotaErr.Stage, Reason: r.quotaErr.Reason, Message: r.quotaErr.Message}
+}
+
+// maxFailures is the number of item failures that a run records in detail.
+const maxFailures = 20
+
+// recordFailure records why an item was not synced. The caller holds r.mu.
+func (r *Run) recordFailure(address string, err error) {
+	e := describeError(err)
+	if kbErr, ok := errors.AsType[*kb.Error](err); ok && kbErr.Code == kb.CodeResourceExhausted && r.quotaErr == nil {
+		r.quotaErr = e
+	}
+	if r.result.Failed++; len(r.result.Failures) < maxFailures {
+		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: wire.Truncate(address, 2048), Reason: e.Reason, Message: wire.Truncate(e.Message, 500)})
+	}
+}
+
+// maxFailedInARow is the number of consecutive items without a response after which a run gives up.
+const maxFailedInARow = 20
+
+// countNoResponse counts an item without a response. format takes the limit and the error. The caller holds r.mu.
+func (r *Run) countNoResponse(format string, err error) {
+	if r.failedInARow++; r.failedInARow == maxFailedInARow {
+		r.unreachable = describeError(err)
+		r.unreachable.Retryable, r.unreachable.Message = true, fmt.Sprintf(format, maxFailedInARow, r.unreachable.Message)
+	}
+}
+
+// addBlob sends a call that adds a committed blob, and deletes the blob if the knowledge base does not claim it.
+func (r *Run) addBlob(blob, spanName string, m *nodev1.KnowledgeBaseCall) (*nodev1.AddDocumentResult, error) {
+	ctx, span := r.cfg.Tracer.StartLinked(r.ctx, spanName)
+	defer span.End("")
+	m.Header = r.header(blob)
+	reply, err := r.ask(ctx, m)
+	if err != nil {
+		return nil, err // the blob may be claimed; if it is not, it is garbage-collected
+	}
+	if reply.GetError() != nil || reply.GetAddDocument().GetDuplicate() {
+		_ = r.cfg.Blobs.DeleteBlob(r.ctx, r.scope.Tenant, blob) // on failure it is garbage-collected
+	}
+	if reply.GetError() != nil {
+		return nil, wire.ErrorOf(reply.GetError())
+	}
+	return reply.GetAddDocument(), nil
+}
+
+func (r *Run) isUnreachable() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.unreachable != nil
+}
+
+func (r *Run) header(key string) *nodev1.Header {
+	return &nodev1.Header{Tenant: r.scope.Tenant, Principal: grain.System.Principal, Internal: true, Method: "site", IdempotencyKey: key}
+}
+
+// ask calls the knowledge base, and retries with backoff because it may be moving to another node.
+func (r *Run) ask(parent context.Context, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	const tries = 5
+	for n := 1; ; n++ {
+		ctx, cancel := context.WithTimeout(parent, grain.AskTimeout)
+		reply, err := r.cfg.Core.Asker.Ask(ctx, grain.KindKB, r.scope.Tenant, r.kbID, m)
+		cancel()
+		if answer, ok := reply.(*nodev1.KnowledgeBaseReply); err == nil && ok {
+			return answer, nil
+		}
+		if err == nil {
+			err = grain.InternalError()
+		}
+		if n == tries {
+			return nil, err
+		}
+		if err := grain.Sleep(r.ctx, time.Duration(n)*200*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+}

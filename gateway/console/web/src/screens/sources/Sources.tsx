@@ -1,0 +1,163 @@
+import { Anchor, Button, Checkbox, Stack } from "@mantine/core";
+import { type Connector, ConnectorService, type ConnectorType } from "@v1/connector_pb";
+import type { KnowledgeBase } from "@v1/knowledge_base_pb";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { useMay } from "../../api/caller";
+import { useChange, useRead } from "../../api/calls";
+import { useAddress } from "../../ui/address";
+import { useAsked } from "../../ui/asked";
+import { CallDialog } from "../../ui/CallDialog";
+import { count, idOf, took } from "../../ui/format";
+import { KbPage } from "../../ui/KbPage";
+import { Empty, Loaded, Problem } from "../../ui/Loaded";
+import { Section } from "../../ui/Page";
+import { Aside, type Columns, Records, RowAction } from "../../ui/Records";
+import { When } from "../../ui/When";
+import { isRunning, Outcome, Runs } from "./Runs";
+import { SourceForm } from "./SourceForm";
+
+const { listConnectors, listConnectorTypes, runConnector, deleteConnector } = ConnectorService.method;
+
+/** The connectors of a knowledge base, and the runs of one of them. */
+export default function Sources({ kb }: { kb: string }): ReactNode {
+  return <KbPage kb={kb}>{(base) => <Connectors base={base} />}</KbPage>;
+}
+
+function columnsOf(kb: string, types: ConnectorType[]): Columns<Connector> {
+  return {
+    Source: ({ name, type }) => {
+      const known = types.find((each) => each.type === type);
+      return (
+        <>
+          <Anchor component={Link} size="sm" fw={600} to={`/kbs/${kb}/sources?source=${idOf(name)}`}>
+            {idOf(name)}
+          </Anchor>
+          <Aside>
+            {known?.displayName ?? type}
+            {known && !known.verified && " (not yet run against the real service)"}
+          </Aside>
+        </>
+      );
+    },
+    Documents: ({ documentCounts, permissionsSyncTime }) => (
+      <>
+        {count(Object.values(documentCounts).reduce((sum, n) => sum + n, 0n))}
+        {permissionsSyncTime && (
+          <Aside>
+            permissions synced <When time={permissionsSyncTime} />
+          </Aside>
+        )}
+      </>
+    ),
+    Schedule: ({ interval, paused, nextRunTime }) => (
+      <>
+        {interval ? `every ${took(interval)}` : "on demand"}
+        {paused && ", paused"}
+        {nextRunTime && (
+          <Aside>
+            next <When time={nextRunTime} />
+          </Aside>
+        )}
+      </>
+    ),
+    "Last run": ({ lastRun }) =>
+      lastRun ? (
+        <>
+          <Outcome run={lastRun} />
+          <Aside>
+            started <When time={lastRun.beginTime} />
+          </Aside>
+        </>
+      ) : (
+        "never"
+      ),
+  };
+}
+
+function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
+  const list = useRead(
+    listConnectors,
+    { parent: base.name },
+    { refetchInterval: ({ state }) => (state.data?.connectors.some((c) => isRunning(c.lastRun)) ? 1000 : 15_000) },
+  );
+  const types = useRead(listConnectorTypes, {}, { staleTime: 300_000 }).data?.types ?? [];
+  const run = useChange(runConnector, listConnectors);
+  const [admin, editor] = [useMay("admin", base), useMay("editor", base)];
+  const [address, change] = useAddress();
+  const { dialog, about, open } = useAsked();
+  const find = (id: string | null): Connector | undefined =>
+    list.data?.connectors.find(({ name }) => idOf(name) === id);
+  const [shown, chosen] = [find(address.get("source")) ?? list.data?.connectors[0], find(about)];
+  function sync(name: string): void {
+    change({ source: idOf(name) }, { replace: true });
+    run.mutate({ name });
+  }
+  const actions = ({ name }: Connector): ReactNode => (
+    <>
+      <RowAction verb="Sync now" of={idOf(name)} onClick={() => sync(name)} />
+      {admin && <RowAction verb="Edit" of={idOf(name)} onClick={() => open("edit", idOf(name))} />}
+      {admin && <RowAction verb="Delete" of={idOf(name)} onClick={() => open("delete", idOf(name))} />}
+    </>
+  );
+  return (
+    <Stack>
+      <Section
+        title="Sources"
+        about="Connectors add, update and delete documents to match a bucket, a drive, a wiki or a website."
+        actions={admin && <Button onClick={() => open("new")}>New source</Button>}
+      >
+        <Problem error={run.error} />
+        <Loaded of={list}>
+          {({ connectors }) => (
+            <Records
+              label="Sources"
+              rows={connectors}
+              keyOf={({ name }) => name}
+              columns={columnsOf(idOf(base.name), types)}
+              actions={editor && actions}
+            >
+              <Empty title="No sources">An admin can connect a source to keep this knowledge base up to date.</Empty>
+            </Records>
+          )}
+        </Loaded>
+      </Section>
+      {shown?.lastRun && <Runs key={shown.name} connector={shown} mayRun={editor} />}
+      {admin && types.length > 0 && (dialog === "new" || (dialog === "edit" && chosen)) && (
+        <SourceForm parent={base.name} types={types} stored={dialog === "edit" ? chosen : undefined} />
+      )}
+      {dialog === "delete" && chosen && <Delete name={chosen.name} />}
+      {dialog === "force" && chosen && <Force connector={chosen} />}
+    </Stack>
+  );
+}
+
+function Delete({ name }: { name: string }): ReactNode {
+  return (
+    <CallDialog
+      title={`Delete ${idOf(name)}?`}
+      says="Syncing stops. Documents that you keep no longer follow the source or its permissions."
+      action="Delete source"
+      danger
+      method={deleteConnector}
+      request={(form) => ({ name, deleteDocuments: form.has("documents") })}
+      outdates={listConnectors}
+    >
+      <Checkbox name="documents" label="Also delete its documents" />
+    </CallDialog>
+  );
+}
+
+function Force({ connector: { name } }: { connector: Connector }): ReactNode {
+  return (
+    <CallDialog
+      title={`Delete most documents of ${idOf(name)}?`}
+      says="A new run deletes every document whose item the source no longer lists. This cannot be undone."
+      action="Sync and delete"
+      danger
+      method={runConnector}
+      request={() => ({ name, force: true })}
+      outdates={listConnectors}
+    />
+  );
+}

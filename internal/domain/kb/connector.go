@@ -1,0 +1,239 @@
+package kb
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// WebsiteType is the type of a connector that crawls a website.
+const WebsiteType = "website"
+
+// Connection is how a connector reaches its source and selects items. A plain website has none. It is immutable.
+type Connection struct {
+	Type              string            `json:"type"`
+	Settings          map[string]string `json:"settings,omitempty"`
+	Secrets           Secrets           `json:"secrets,omitempty"`
+	Include           []string          `json:"include,omitempty"`
+	Exclude           []string          `json:"exclude,omitempty"`
+	RequestsPerMinute int               `json:"requests_per_minute,omitempty"`
+}
+
+// Secrets are a connector's credentials. The store seals them, like all of the journal.
+type Secrets map[string]string
+
+// String implements fmt.Stringer.
+func (Secrets) String() string { return "[redacted]" }
+
+// Checkpoint is what a connector's run leaves for the next one.
+type Checkpoint struct {
+	Cursor      string    `json:"cursor,omitempty"`     // where the source's changes continue; "" forces a full listing
+	Listed      time.Time `json:"listed,omitzero"`      // start of the last run that listed everything
+	Permissions time.Time `json:"permissions,omitzero"` // start of the last run that stored all permissions
+	NotBefore   time.Time `json:"not_before,omitzero"`  // the source has asked to wait until then
+}
+
+// SourceItem is the item of a connector's source that a document mirrors. It is immutable.
+type SourceItem struct {
+	Fingerprint string `json:"fingerprint,omitempty"` // of the newest version's content; "" if unknown
+	Link        string `json:"link,omitempty"`        // where a person opens the item
+	SetsAccess  bool   `json:"sets_access,omitempty"` // the document's access rule comes from the source
+}
+
+// DocumentSynced records the item that a document mirrors. It is committed together with the changes that it covers.
+type DocumentSynced struct {
+	ID   string     `json:"id"`
+	Site string     `json:"site"`
+	Item SourceItem `json:"item"`
+}
+
+// Type implements Event.
+func (*DocumentSynced) Type() string { return "document.synced" }
+
+// Link returns where a person opens the document's original, or "".
+func (d *Document) Link() string {
+	if d.Item != nil {
+		return d.Item.Link
+	}
+	return d.Source.URL
+}
+
+// IsWebsite reports whether the connector crawls a website.
+func (s *Site) IsWebsite() bool { return s.Connection == nil || s.Connection.Type == WebsiteType }
+
+// SameSource reports whether two versions of a connector read the same items in the same way.
+func (s *Site) SameSource(other *Site) bool {
+	return s.Pages == other.Pages && reflect.DeepEqual(s.Connection, other.Connection)
+}
+
+// ConnectorGroupPrefix starts the ids of the directory's groups that a connector maintains.
+func ConnectorGroupPrefix(kbID, connector string) string {
+	return connectorGroups(kbID) + connector + "/"
+}
+
+func connectorGroups(kbID string) string { return "connector/" + kbID + "/" }
+
+// dropConnectorGroups decides to delete the groups of a knowledge base's connectors.
+func (t *Tenant) dropConnectorGroups(kbID string) (events []Event) {
+	for _, id := range slices.Sorted(maps.Keys(t.groups.members)) {
+		if strings.HasPrefix(id, connectorGroups(kbID)) {
+			events = append(events, &GroupDeleted{ID: id})
+		}
+	}
+	return events
+}
+
+// FindConnector looks up a connector of any type.
+func (k *KB) FindConnector(id string) (*Site, error) {
+	if err := k.Exists(); err != nil {
+		return nil, err
+	}
+	if s := k.Site(id); s != nil {
+		return s, nil
+	}
+	return nil, Errorf(CodeNotFound, ReasonConnectorNotFound, "connector %q does not exist in knowledge base %q", id, k.id).With("connector", id)
+}
+
+// CreateConnector decides to add a connector. The caller has validated its settings.
+func (k *KB) CreateConnector(s Site) ([]Event, error) {
+	if err := k.Exists(); err != nil {
+		return nil, err
+	}
+	if err := s.checkConnector(); err != nil {
+		return nil, err
+	}
+	switch {
+	case k.Site(s.ID) != nil:
+		return nil, Errorf(CodeAlreadyExists, ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, k.id).With("connector", s.ID)
+	case len(k.sites) >= MaxSites:
+		return nil, tooMany("connectors and websites in a knowledge base", MaxSites)
+	case s.IsWebsite():
+		return k.CreateSite(s)
+	}
+	return []Event{s.set()}, nil
+}
+
+// UpdateConnector decides to replace a connector's settings and schedule. It returns no events if nothing changes.
+func (k *KB) UpdateConnector(s Site) ([]Event, error) {
+	old, err := k.FindConnector(s.ID)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkConnector(); err != nil {
+		return nil, err
+	}
+	if s.Address = canonicalAddress(s.Address); s.Address != old.Address {
+		return nil, invalidField("connector.settings", "cannot change the url of a website; create another connector")
+	}
+	if s.SameSource(old) && s.Every == old.Every && s.Paused == old.Paused {
+		return nil, nil
+	}
+	return []Event{s.set()}, nil
+}
+
+func (s *Site) checkConnector() error {
+	switch {
+	case !ValidSlug(s.ID):
+		return invalidField("connector_id", "must be 1 to 63 lower-case letters, digits and hyphens")
+	case s.Every != 0 && (s.Every < MinSiteInterval || s.Every > MaxSiteInterval):
+		return invalidField("connector.interval", "must be between 1 minute and 1 year")
+	}
+	return nil
+}
+
+// BeginConnectorRun is [KB.BeginSiteRun] for a run that a caller requests.
+func (k *KB) BeginConnectorRun(id string, r SiteRunRequest, incremental bool, now time.Time) ([]Event, error) {
+	if _, err := k.FindConnector(id); err != nil {
+		return nil, err
+	}
+	events, err := k.BeginSiteRun(id, r, now)
+	for _, e := range events {
+		e.(*SiteRunBegun).All = !incremental
+	}
+	return events, err
+}
+
+// EndConnectorRun is [KB.EndSiteRun] with a checkpoint, which the last event carries, so that it is never stored
+// before the deletions. If they are withheld, the next run lists everything and finds them again.
+func (k *KB) EndConnectorRun(id string, run int64, gone []string, r SiteResult, next *Checkpoint) ([]Event, error) {
+	events, err := k.EndSiteRun(id, run, gone, r)
+	if err != nil || next == nil {
+		return events, err
+	}
+	ended := events[len(events)-1].(*SiteRunEnded)
+	if ended.Checkpoint = next; ended.Error != nil && ended.Error.Reason == ReasonMassDeletion {
+		ended.Checkpoint = &Checkpoint{Permissions: k.Site(id).Checkpoint.Permissions}
+	}
+	return events, nil
+}
+
+// massLossError is the error of a run that was stopped from deleting most documents.
+func (s *Site) massLossError(lost, all int) *DocumentError {
+	if s.IsWebsite() {
+		return MassLossError("delete", lost, all)
+	}
+	return &DocumentError{Reason: ReasonMassDeletion, Stage: "list", Message: fmt.Sprintf(
+		"the run would delete %d of the connector's %d documents, so they were kept; check the source, and run with --force to confirm", lost, all)}
+}
+
+// SyncItem decides the changes that make a document mirror an item: its access rule, name, content and link.
+// r.Origin identifies the document. Without a source the content stays, and so does its fingerprint.
+func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
+	if err := k.checkSiteRun(r.Site, r.SiteRun); err != nil {
+		return Addition{}, err
+	}
+	d := k.fromOrigin(r.Origin)
+	item.SetsAccess = r.Access != nil
+	switch {
+	case r.Source.Blob != "":
+		a, err = k.Add(r)
+	case d == nil:
+		err = NoDocument(k.id, r.Origin)
+	default:
+		if item.Fingerprint = ""; d.Item != nil {
+			item.Fingerprint = d.Item.Fingerprint
+		}
+		a, err = k.describeItem(d, r)
+	}
+	if err != nil {
+		return Addition{}, err
+	}
+	if d == nil || !a.Exists || d.Site != r.Site || d.Item == nil || *d.Item != item {
+		a.Events = append(a.Events, &DocumentSynced{ID: a.ID, Site: r.Site, Item: item})
+	}
+	return a, nil
+}
+
+// describeItem decides a document's name and access rule. A rule that was set by hand stays unless the source has one.
+func (k *KB) describeItem(d *Document, r AddRequest) (Addition, error) {
+	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: r.Access}
+	if r.Access != nil || d.Item != nil && d.Item.SetsAccess {
+		update.Paths = append(update.Paths, "access")
+	}
+	events, err := k.UpdateDocument(update)
+	for _, e := range events {
+		switch e := e.(type) {
+		case *DocumentUpdated:
+			e.Site = r.Site
+		case *DocumentAccessChanged:
+			e.Site = r.Site
+		}
+	}
+	return Addition{ID: d.ID, Exists: true, Events: events}, err
+}
+
+func (k *KB) applySynced(seq int64, at time.Time, e *DocumentSynced) error {
+	old := k.Document(e.ID)
+	if old == nil || old.State == StateDeleting {
+		return fmt.Errorf("document %q does not exist", e.ID)
+	}
+	d := old.clone()
+	d.Site, d.Item = e.Site, new(e.Item)
+	d.touch(seq, at)
+	k.replace(d)
+	k.account(old, d)
+	return nil
+}
