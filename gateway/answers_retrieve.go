@@ -1,8 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"slices"
 
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -38,7 +39,7 @@ func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieval
 		lists = append(lists, more.GetHits())
 		out.found.Doubtful = out.found.GetDoubtful() && more.GetDoubtful()
 	}
-	out.found.Hits = interleave(lists)
+	out.found.Hits = fuseHits(lists)
 	return out, nil
 }
 
@@ -50,25 +51,24 @@ func (s asking) search(ctx context.Context, req *v1.AskRequest, query string, de
 		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
 }
 
-// interleave takes hits from all lists in turn, so that each query's best hits reach the LLM. It
-// returns as many as the longest list has.
-func interleave(lists [][]*v1.Hit) []*v1.Hit {
-	limit := 0
+// fuseHits merges rankings by reciprocal rank, and returns as many hits as the longest has.
+func fuseHits(lists [][]*v1.Hit) (out []*v1.Hit) {
+	const firstRank = 2 // small, so that each query's best hits reach the LLM
+	type chunk struct {
+		document string
+		ordinal  int32
+	}
+	key := func(h *v1.Hit) chunk { return chunk{h.GetDocument(), h.GetChunk()} }
+	scores, limit := make(map[chunk]float64), 0
 	for _, hits := range lists {
 		limit = max(limit, len(hits))
-	}
-	seen := make(map[string]bool, limit)
-	out := make([]*v1.Hit, 0, limit)
-	for rank := range limit {
-		for _, hits := range lists {
-			if rank >= len(hits) || len(out) == limit {
-				continue
+		for i, h := range hits {
+			if scores[key(h)] == 0 {
+				out = append(out, h)
 			}
-			if key := fmt.Sprint(hits[rank].GetDocument(), " ", hits[rank].GetChunk()); !seen[key] {
-				seen[key] = true
-				out = append(out, hits[rank])
-			}
+			scores[key(h)] += 1 / float64(firstRank+i)
 		}
 	}
-	return out
+	slices.SortStableFunc(out, func(a, b *v1.Hit) int { return cmp.Compare(scores[key(b)], scores[key(a)]) })
+	return out[:min(len(out), limit)]
 }

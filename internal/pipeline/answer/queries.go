@@ -72,7 +72,9 @@ func contextQueries(question string, history []Turn) []string {
 	switch {
 	case len(chain) == 0:
 		return nil
-	case len(chain) == 1 || !isFollowUp(question):
+	case !isFollowUp(question): // it may change the subject, so it counts twice
+		return []string{chain[0] + " " + question + " " + question}
+	case len(chain) == 1:
 		return []string{chain[0] + " " + question}
 	}
 	subject := chain[len(chain)-1]

@@ -27,6 +27,7 @@ func TestL3_RulesDeriveQueries(t *testing.T) {
 		{"Is it open between 8 and 9?", ""},
 		{"Hello, sorry for the noise. Could you please tell me where visitors park? Thank you very much!", "where visitors park?"},
 		{"When does the canteen open?|And on Sundays?", "When does the canteen open? And on Sundays?"},
+		{"Who runs it?|Where can visitors park cars?", "Who runs it? Where can visitors park cars? Where can visitors park cars?"},
 		{"Who runs the old gym?|When does the canteen open?|On Monday?|And Friday?|And Sunday?",
 			"When does the canteen open? And Friday? And Sunday?|When does the canteen open? And Sunday?"},
 		{"食堂は何時に開きますか？|月曜日は？|日曜日は？", "食堂は何時に開きますか？ 月曜日は？ 日曜日は？|食堂は何時に開きますか？ 日曜日は？"},

@@ -46,8 +46,10 @@ func (w *Writer) Plan(ctx context.Context, q Question) Plan {
 	text, got := w.rewrite(ctx, q)
 	plan.Input, plan.Output = got.input, got.output
 	if queries := parseQueries(text); len(queries) > 0 {
-		// The rules' best query stays, because a small model often drops or mistakes the subject.
-		plan.Queries = distinctQueries(q.Text, append(queries, plan.Queries[:min(len(plan.Queries), 1)]...))
+		if isFollowUp(essence(q.Text)) { // the rules' best query stays, because a small model often drops the subject
+			queries = append(queries, plan.Queries[:min(len(plan.Queries), 1)]...)
+		}
+		plan.Queries = distinctQueries(q.Text, queries)
 	}
 	return plan
 }
