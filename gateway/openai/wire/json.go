@@ -37,7 +37,7 @@ func ReadKnown(w http.ResponseWriter, r *http.Request, into any, maxBytes int64)
 	return read(http.MaxBytesReader(w, r.Body, maxBytes), into, false)
 }
 
-// Decode is [Read] for a part of a body.
+// Decode is [Read] for a part of a body, such as one tool of a request.
 func Decode(data []byte, into any) error { return read(bytes.NewReader(data), into, true) }
 
 func read(body io.Reader, into any, strict bool) error {
