@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import { type Caller, env, expect, looksRight, markup, root, Server, test } from "./harness";
+import { findViolations } from "./harness/axe";
 import { button } from "./harness/controls";
 import { Model } from "./harness/model";
 
@@ -103,6 +104,7 @@ test("L3 J1: the console's chat streams, opens a citation beside it, and sends t
   await expect(log).toContainText(markup);
   await button(page, "Source 1: finance.md").click();
   await expect(page.getByRole("complementary").locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
+  await expect(page.getByRole("complementary").getByRole("cell", { name: "Zürich" })).toBeVisible();
   await looksRight(page, "chat");
 
   model.answer = (prompt) => [prompt.includes(question) ? "I remember." : "I forgot."];
@@ -199,7 +201,10 @@ test("L3 M3: two users of the example's widget get answers from their own docume
   });
 });
 
-test("L3: without an LLM the widget is a search box, which replaces a rejected token", async ({ page, admin }) => {
+test("L3: without an LLM the widget is a search box, which suggests, and replaces a rejected token", async ({
+  page,
+  admin,
+}) => {
   await admin.kb("handbook", { "hours.md": `# Opening hours\n\nThe office opens at eight. ${markup}` });
   await withExample(admin, async (url) => {
     await page.goto(url);
@@ -217,6 +222,13 @@ test("L3: without an LLM the widget is a search box, which replaces a rejected t
     await renewed;
     await expect(page.getByRole("listitem")).toContainText(markup);
     await expect(page.locator("mark")).toHaveText("office");
+    await field.fill("open");
+    await expect(page.getByRole("option")).toHaveText(["Opening hours"]);
+    expect(await findViolations(page)).toEqual([]);
+    await page.keyboard.press("ArrowDown");
+    await page.keyboard.press("Enter");
+    await expect(field).toHaveValue("Opening hours");
+    await expect(page.getByRole("listbox")).toBeHidden();
   });
 });
 
@@ -231,7 +243,7 @@ test("L3 M2: an end user's citation link opens that one document without signing
   const link: string = (await response.json()).sources[0].source.url;
   await page.goto(link);
   await expect(page.locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
-  await looksRight(page, "viewer");
+  expect(await findViolations(page)).toEqual([]);
   await page.goto(link.replace("finance.md", "booking.html")); // Ada's own token can open it
   await expect(page.getByRole("alert")).toContainText("you do not have access");
   await page.goto(link.replace("grns_", "grns_x"));

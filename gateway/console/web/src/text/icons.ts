@@ -7,7 +7,7 @@ export const icons = {
   send: "M12 19V5M6 11l6-6 6 6",
   stop: "M8 8h8v8H8z",
   close: "M6 6l12 12M18 6L6 18",
-  plus: "M12 5v14M5 12h14",
+  restart: "M5 9.5A7.5 7.5 0 1 1 4.8 14M4.5 4.5v5h5",
   download: "M12 4v11M7 11l5 5 5-5M5 20h14",
   up: "M7 11v9H3v-9zM7 11l4-8a3 3 0 0 1 3 3v3h5a2 2 0 0 1 2 2.5L19.5 18.5a2 2 0 0 1-2 1.5H7",
   down: "M17 13V4h4v9zM17 13l-4 8a3 3 0 0 1-3-3v-3H5a2 2 0 0 1-2-2.5L4.5 5.5a2 2 0 0 1 2-1.5H17",

@@ -46,7 +46,7 @@ export class ChatView {
         if (event.key === "Enter" && !event.shiftKey && !event.isComposing) send(event);
       },
     });
-    const control = (name: "plus" | "stop", label: string, act: () => void): HTMLElement => {
+    const control = (name: "restart" | "stop", label: string, act: () => void): HTMLElement => {
       const control = iconButton(name, label, () => {
         act();
         this.input.focus(); // the control is about to be hidden
@@ -58,7 +58,7 @@ export class ChatView {
       "form",
       { className: "field", onsubmit: send },
       this.input,
-      control("plus", labels.newChat, () => this.clear()),
+      control("restart", labels.newChat, () => this.clear()),
       control("stop", labels.stop, () => this.stop()),
       element("button", { className: "icon primary", ariaLabel: labels.send }, icon("send")),
     );

@@ -27,6 +27,7 @@ export const defaultLabels = {
   uncited: "(no source)",
   notFound: "The documents do not answer this question.",
   cutShort: "The answer was cut off at the length limit.",
+  rate: "Was this helpful?",
   helpful: "Helpful",
   notHelpful: "Not helpful",
   thanks: "Thanks for your feedback.",

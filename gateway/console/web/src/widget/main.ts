@@ -25,7 +25,10 @@ class ViewerPage extends HTMLElement {
     const labels = { ...defaultLabels, signedOut: "This link has expired. Ask your question again to get a new one." };
     const citation = { document, version, start: from, end: to, page: Number(page) };
     const viewer = new Viewer(new Api(home, async () => token), labels, citation);
-    fill(this.shadow, element("div", { className: "root page" }, viewer.root));
+    fill(
+      this.shadow,
+      element("div", { className: "root page" }, element("h1", { className: "unseen" }, labels.source), viewer.root),
+    );
   }
 }
 

@@ -75,7 +75,7 @@ export function problem(labels: Labels, error: unknown, retry?: () => void): HTM
 
 /** Thumbs up and down, which go into the knowledge base's feedback. `hit` is what the verdict is about. */
 export function thumbs({ api, labels, scope }: Context, query: string, hit?: Hit): HTMLElement {
-  const status = element("span", { className: "note", role: "status" });
+  const status = element("span", { className: "note", role: "status" }, labels.rate);
   let sending = false;
   const thumb = (name: "up" | "down", label: string, kind: string): HTMLButtonElement => {
     const self = iconButton(name, label, async () => {

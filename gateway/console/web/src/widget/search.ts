@@ -1,4 +1,5 @@
 import { element, fill } from "../text/dom";
+import { isPlain } from "../text/excerpt";
 import { renderMarkdown } from "../text/markdown";
 import { highlight, markEnd, markStart, unmarked } from "../text/marks";
 import { nameOf, trailOf, withoutHeadings } from "../text/passage";
@@ -139,9 +140,4 @@ function snippetOf({ snippetHtml = "", headings, mediaType }: Hit): HTMLElement 
     text = prose.textContent;
   }
   return highlight(element("span", { className: "snippet", dir: "auto" }, text));
-}
-
-/** Whether a format's extracted text is shown as it is. That of the others is Markdown. */
-export function isPlain(mediaType = ""): boolean {
-  return /^text\/(plain|x-)|json|yaml|\/xml|script/.test(mediaType);
 }

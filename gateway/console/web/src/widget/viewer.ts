@@ -1,12 +1,10 @@
 import { element, fill } from "../text/dom";
-import { renderMarkdown } from "../text/markdown";
-import { highlight, markEnd, markStart, unmarked } from "../text/marks";
+import { renderExcerpt } from "../text/excerpt";
 import { nameOf } from "../text/passage";
 import { save } from "../ui/save";
 import type { Api, Hit } from "./api";
 import type { Labels } from "./labels";
 import { button, fileIcon, iconButton, note, problem, progress } from "./parts";
-import { isPlain } from "./search";
 
 /** The part of a hit that locates a passage. */
 export type Citation = Pick<Hit, "document" | "version" | "start" | "end" | "page">;
@@ -88,22 +86,19 @@ export class Viewer {
     const read = await this.api.call<Text>("DocumentService/GetDocumentText", request);
     const offset = Number(read.offset ?? 0);
     const bytes = new TextEncoder().encode(read.text);
-    const part = (from: number, to?: number): string => unmarked(new TextDecoder().decode(bytes.subarray(from, to)));
+    const part = (from: number, to?: number): string => new TextDecoder().decode(bytes.subarray(from, to));
     const [hasEarlier, hasLater] = [offset > 0, offset + bytes.length < Number(read.totalBytes ?? 0)];
     const [first, last] = [Math.max(0, start - offset), Math.max(0, end - offset)];
     // Lines that the range cuts through are left out.
     const head = hasEarlier ? part(0, first).replace(/^.*\n/, "") : part(0, first);
     const tail = hasLater ? part(last).replace(/\n.*$/, "") : part(last);
-    const text = head + marked(part(first, last)) + tail;
-    const prose = isPlain(this.stored.mediaType)
-      ? element("div", { className: "prose lines", dir: "auto" }, text)
-      : renderMarkdown(text);
+    const prose = renderExcerpt(head, part(first, last), tail, this.stored.mediaType);
     const more = (side: "before" | "after", label: string): HTMLElement | false =>
       2 * maxBytes <= most && button("plain", () => void this.widen(side), label);
     fill(
       this.body,
       hasEarlier && more("before", this.labels.earlier),
-      highlight(prose),
+      prose,
       hasLater && more("after", this.labels.later),
     );
   }
@@ -137,12 +132,4 @@ export class Viewer {
       fill(this.notice, problem(this.labels, error));
     }
   }
-}
-
-/** Puts the marks inside the Markdown syntax that a passage starts and ends with, so that it keeps its meaning. */
-function marked(passage: string): string {
-  const start = /^(?:```.*\n|\d+[.)] |[\s#>|*+_-])*/.exec(passage)?.[0].length ?? 0;
-  let end = passage.length;
-  while (end > start && /[\s|`*_-]/.test(passage.charAt(end - 1))) end--;
-  return passage.slice(0, start) + markStart + passage.slice(start, end) + markEnd + passage.slice(end);
 }

@@ -1,6 +1,7 @@
 import { Text } from "@mantine/core";
 import type { Chunk } from "@v1/document_pb";
 import { type ReactNode, useEffect, useRef } from "react";
+import { renderExcerpt } from "../../text/excerpt";
 import { Loaded } from "../../ui/Loaded";
 import { ChunkList } from "./ChunkList";
 import { Pager, Pane, reveal } from "./Pane";
@@ -27,7 +28,11 @@ export function TextView({ document, place, alone, go, select }: View): ReactNod
                 No text was found in this document.
               </Text>
             )}
-            <RunningText key={chunks[0]?.ordinal} chunks={chunks} mark={markOf(chunks, place)} onSelect={select} />
+            {alone ? (
+              <Excerpt chunks={chunks} mark={markOf(chunks, place)} mediaType={document.mediaType} />
+            ) : (
+              <RunningText key={chunks[0]?.ordinal} chunks={chunks} mark={markOf(chunks, place)} onSelect={select} />
+            )}
           </Pane>
           {!alone && (
             <ChunkList
@@ -68,4 +73,23 @@ function RunningText({
       ))}
     </div>
   );
+}
+
+/** The text with its Markdown rendered, for reading a citation. */
+function Excerpt({ chunks, mark, mediaType }: { chunks: Chunk[]; mark?: Span; mediaType: string }): ReactNode {
+  const box = useRef<HTMLDivElement>(null);
+  const { from = 0, to = 0 } = mark ?? {};
+  useEffect(() => {
+    const parts = { before: "", marked: "", after: "" };
+    for (const { chunk, before, marked, after } of piecesOf(chunks, { from, to })) {
+      // `before` starts with the gap between chunks, which can also lie inside or after the mark.
+      const side = !parts.marked ? "before" : chunk.start < to ? "marked" : "after";
+      parts[side] += before;
+      parts.marked += marked;
+      parts[parts.marked ? "after" : "before"] += after;
+    }
+    box.current?.replaceChildren(renderExcerpt(parts.before, parts.marked, parts.after, mediaType));
+    reveal(box.current?.querySelector("mark") ?? box.current);
+  }, [chunks, from, to, mediaType]);
+  return <div ref={box} className="running-text" />;
 }

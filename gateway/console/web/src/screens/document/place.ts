@@ -63,7 +63,7 @@ export const nowhere: Changes = { version: "", chunk: "", page: "", part: "", fr
 export interface View {
   document: Document;
   place: Place;
-  /** Leaves out the list of chunks. */
+  /** For reading: leaves out the list of chunks, and renders Markdown. */
   alone?: boolean;
   go(to: Changes): void;
   select(chunk: Chunk, page?: number): void;

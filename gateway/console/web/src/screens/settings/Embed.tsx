@@ -22,7 +22,8 @@ const choices = {
 function backend(kb: string): string {
   return `import { Granary } from "granary-client";
 
-const granary = new Granary({ server: ${JSON.stringify(serverUrl)} }); // the key is in $GRANARY_TOKEN
+// Reads the API key from $GRANARY_TOKEN.
+const granary = new Granary({ server: ${JSON.stringify(serverUrl)} });
 
 app.post("/granary-token", async (request, response) => {
   const { user, groups } = request.session; // your own sign-in
