@@ -113,7 +113,7 @@ func (m *mirror) listWithRetries() (string, error) {
 		cursor, err := m.listAndSync()
 		if m.result.Incremental && connector.KindOf(err) == connector.CursorExpired {
 			m.result.Incremental = false
-			m.note("the source no longer has the changes since the previous run, so everything was listed")
+			m.note("%.200s, so everything was listed", err)
 		} else if m.isUnreachable() || !m.waitIfThrottled(err, attempt) {
 			return cursor, err
 		}

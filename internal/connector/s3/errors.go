@@ -17,6 +17,10 @@ func classify(e *connector.Error, resp *http.Response, body []byte) {
 		e.Kind, e.Setting, e.Message = kind, setting, message
 	}
 	switch doc.Code {
+	case "":
+		if resp.StatusCode == http.StatusUnauthorized {
+			set(connector.WrongAddress, "url", "the server asks for a login, which S3 does not; check that url is the S3 endpoint, not a web console")
+		}
 	case "InvalidAccessKeyId":
 		set(connector.WrongCredentials, "access_key_id", "the store does not know this access key; check access_key_id and url")
 	case "SignatureDoesNotMatch":

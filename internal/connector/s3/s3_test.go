@@ -90,6 +90,9 @@ func TestCheckNamesTheMissingPermissionOrTheRegion(t *testing.T) {
 			}
 			return connectortest.Respond(r, http.StatusForbidden, denied)
 		},
+		"S3 endpoint": func(r *http.Request) (*http.Response, error) {
+			return connectortest.Respond(r, http.StatusUnauthorized, "")
+		},
 		"eu-west-3": func(r *http.Request) (*http.Response, error) {
 			return connectortest.Respond(r, http.StatusMovedPermanently, "<Error><Code>PermanentRedirect</Code></Error>", "X-Amz-Bucket-Region", "eu-west-3")
 		},
