@@ -4,11 +4,13 @@ import { type SearchRequest, type SearchResponse, SearchService } from "@v1/sear
 import { type ReactNode, useEffect, useState } from "react";
 import { readAgain, useRead } from "../../api/calls";
 import { type Changes, queryOf, useAddress } from "../../ui/address";
+import { Facets } from "../../ui/Facets";
 import { KbPage } from "../../ui/KbPage";
 import { Empty, Loaded } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
 import { Answer } from "./Answer";
 import { SettingsFields } from "./SettingsFields";
+import { Suggestions, suggestionsId } from "./Suggestions";
 import { requestOf, type Side } from "./settings";
 
 function useSearch(request: SearchRequest, enabled: boolean): UseQueryResult<SearchResponse> {
@@ -16,7 +18,7 @@ function useSearch(request: SearchRequest, enabled: boolean): UseQueryResult<Sea
 }
 
 export default function Ask({ kb }: { kb: string }): ReactNode {
-  const [address] = useAddress();
+  const [address, go] = useAddress();
   const asked = Boolean(address.get("q"));
   const sides: Side[] = address.has("compare") ? ["", "b."] : [""];
   const first = useSearch(requestOf(kb, address, ""), asked);
@@ -25,7 +27,16 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
     <KbPage kb={kb}>
       {() => (
         <>
-          <Question sides={sides} />
+          <Question kb={kb} sides={sides} />
+          {sides.length === 1 && (
+            <Facets
+              kb={kb}
+              filter={address.get("filter") ?? ""}
+              query={address.get("q") ?? ""}
+              user={address.get("user") ?? ""}
+              onFilter={(filter) => go({ filter })}
+            />
+          )}
           {asked ? (
             <SimpleGrid cols={{ base: 1, sm: sides.length }}>
               {sides.map((side) => (
@@ -55,7 +66,7 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
 }
 
 /** What is typed goes into the address when it is asked. */
-function Question({ sides }: { sides: Side[] }): ReactNode {
+function Question({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
   const [address, go] = useAddress();
   const [typed, setTyped] = useState<Changes>({});
   useEffect(() => {
@@ -96,10 +107,13 @@ function Question({ sides }: { sides: Side[] }): ReactNode {
             size="md"
             flex="1 1 300px"
             dir="auto"
+            list={suggestionsId}
+            autoComplete="off"
             required
             value={shown.get("q") ?? ""}
             onChange={(event) => type({ q: event.target.value })}
           />
+          <Suggestions kb={kb} typed={String(typed.q ?? "")} user={shown.get("user") ?? ""} />
           <Button type="submit" size="md">
             Search
           </Button>

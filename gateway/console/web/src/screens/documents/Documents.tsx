@@ -8,6 +8,7 @@ import { useAddress } from "../../ui/address";
 import { KbPage } from "../../ui/KbPage";
 import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
 import { Adding } from "./Adding";
+import { Browse } from "./Browse";
 import { BulkActions } from "./BulkActions";
 import { DocumentTable } from "./DocumentTable";
 import "./documents.css";
@@ -51,7 +52,8 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   const selection = useSelection(read.data?.total ?? 0);
   const mayEdit = useMay("editor", base);
   const access = useUploadRule(base.uid);
-  const empty = read.data && !read.data.filter.nameContains && !Object.keys(read.data.counts).length;
+  const narrowed = read.data?.filter.nameContains || read.data?.filter.expression;
+  const empty = read.data && !narrowed && !Object.keys(read.data.counts).length;
   return (
     <>
       {mayEdit && (
@@ -63,6 +65,7 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
       )}
       {mayEdit && <UploadRule uid={base.uid} />}
       {!empty && <Filters filter={filter} counts={read.data?.counts} />}
+      {!empty && <Browse kb={kb} expression={filter.expression} />}
       <Problem error={!read.error && lost} />
       <Loaded of={read}>
         {(rows) => (
