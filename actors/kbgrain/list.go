@@ -10,24 +10,17 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // listDocuments returns a page of documents, in order of creation or sorted by a field.
-func (g *kbGrain) listDocuments(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	r := m.GetListDocuments()
-	filter, err := retrieval.ParseDocumentFilter(r.GetFilter(), m.GetHeader())
-	if err != nil {
-		return wire.ErrorReply(err)
-	}
+// inFilter applies the request's filter expression.
+func (g *kbGrain) listDocuments(r *granaryv1.ListDocumentsRequest, inFilter func(*kb.Document) bool) *nodev1.KnowledgeBaseReply {
 	matches := g.listFilter(r)
-	listed := func(d *kb.Document) bool { return matches(d) && matchesFilter(filter, d) }
+	listed := func(d *kb.Document) bool { return matches(d) && inFilter(d) }
 	out, err := g.requestedPage(r, listed)
 	if err != nil {
 		return wire.ErrorReply(err)
@@ -56,16 +49,6 @@ func (g *kbGrain) requestedPage(r *granaryv1.ListDocumentsRequest, listed func(*
 		out.Documents = append(out.Documents, g.documentProto(d))
 	}
 	return out, err
-}
-
-// matchesFilter evaluates a filter on the newest version of a document, which is what a list shows.
-func matchesFilter(f *search.Filter, d *kb.Document) bool {
-	if f == nil {
-		return true
-	}
-	content := d.Content
-	content.MediaType = cmp.Or(content.MediaType, d.MediaType)
-	return f.MatchesDocument(storeio.SegmentDoc(d, d.Version, "", content, nil, nil))
 }
 
 // listPage fills a page and counts by state in a single pass. With many documents, memory access dominates the time.

@@ -115,7 +115,11 @@ func (v *View) Facets(q FacetQuery) (out FacetResult) {
 	if len(q.Fields) == 0 {
 		q.Fields, out.MoreFields = frequentFields(selections)
 	}
-	for _, f := range q.Fields {
+	for i, f := range q.Fields {
+		if first := slices.Index(q.Fields, f); first < i {
+			out.Facets = append(out.Facets, out.Facets[first])
+			continue
+		}
 		out.Facets = append(out.Facets, countFacet(selections, f, &q))
 	}
 	return out
