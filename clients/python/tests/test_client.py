@@ -3,6 +3,7 @@ import json
 import socket
 import tempfile
 import unittest
+import zipfile
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
@@ -100,6 +101,16 @@ class Client(unittest.TestCase):
         kb.set_access("pay", allow=[])
         self.assertFalse(kb.explain_access("pay", "u17", ["ops"]).visible)
         self.assertIsNone(kb.set_access("pay").access)
+
+    def test_an_archive_is_awaited_with_its_members(self) -> None:
+        kb = self.granary.create_kb("archive")
+        with zipfile.ZipFile(self.folder / "export.zip", "w") as export:
+            export.writestr("stock.csv", "Item,Price\nLamp,3\n")
+            export.writestr("broken.json", "{")
+        with self.assertRaisesRegex(errors.AddFailed, "broken.json"):
+            kb.add(self.folder / "export.zip", wait=True)
+        stock, _ = kb.members(next(iter(kb.documents())).name)
+        self.assertEqual(kb.markdown(stock.name), "| Item | Price |\n| --- | --- |\n| Lamp | 3 |")
 
     def test_a_folder_is_added_found_and_cited(self) -> None:
         kb = self.granary.create_kb("folder")

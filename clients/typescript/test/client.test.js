@@ -86,6 +86,7 @@ test("a folder is added, found and cited", async () => {
     ["keys.md › Signing keys › Rotation"],
   );
   assert.match(await kb.text(answer.hits[0].document), /rotate command/);
+  assert.match(await kb.markdown(answer.hits[0].document), /^## Rotation$/m);
 
   assert.ok((await kb.add(folder, { wait: true })).every((one) => one.duplicate));
   await writeFile(join(folder, "keys.md"), "# Keys\n\nThey are brass.\n");

@@ -142,6 +142,7 @@ func (o *output) document(d *granaryv1.Document) error {
 		{"type", d.GetMediaType()},
 		{"language", d.GetLanguage()},
 		{"source", d.GetSourceUrl()},
+		{"archive", shortDoc(d.GetArchive())},
 		{"sha256", d.GetSha256()},
 		{"access rule", d.GetAccess().GetId()},
 		{"metadata", strings.Join(metadata, ", ")},

@@ -56,7 +56,7 @@ type Member struct {
 }
 
 // AddMembers decides, atomically, to add or update members on behalf of their archive's run. They get the
-// archive's access rule, expiry, chunking and batch, and new ones its metadata. complete fills in what all
+// archive's access rule, expiry, date, chunking and batch, and new ones its metadata. complete fills in what all
 // additions need. Errors are [ErrStale], an [*AllotmentShortfall], or an [*Error] that fails the archive.
 func (k *KB) AddMembers(id string, version int64, attempt string, members []Member, complete func(AddRequest) AddRequest) ([]Event, error) {
 	archive, err := k.currentRun(id, version, attempt, StateReadyEmpty)
@@ -66,7 +66,7 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 	list := make([]AddRequest, len(members))
 	for i, m := range members {
 		r := complete(AddRequest{Origin: MemberOrigin(id, m.Path), Source: m.Source, OnDuplicate: DuplicateReturn,
-			Access: archive.Access(), ExpireAt: archive.ExpireAt, Chunking: archive.Chunking, Batch: archive.Batch})
+			Access: archive.Access(), ExpireAt: archive.ExpireAt, Date: archive.Date, Chunking: archive.Chunking, Batch: archive.Batch})
 		if r.Format < FormatThird { // earlier releases would not apply the archive's deletion and rule to its members
 			return nil, UpgradeUnfinished()
 		}

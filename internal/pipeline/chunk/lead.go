@@ -32,6 +32,7 @@ type lead struct {
 func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 	b, text := blocks[i], p.doc.Text
 	var lines []span
+	followsTable := false
 	for k := i - 1; k >= max(i-maxLeadBlocks, 0) && blocks[k].Page == b.Page; k-- {
 		line, more := p.leadLine(blocks[k], k == i-1)
 		inPath := blocks[k].Kind == pipeline.BlockHeading && slices.Contains(p.paths[len(p.paths)-1], headingText(text[blocks[k].Start:blocks[k].End]))
@@ -39,12 +40,16 @@ func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 			lines = append(lines, line)
 		}
 		if !more {
+			followsTable = blocks[k].Kind == pipeline.BlockTable && p.last.section == len(p.paths)
 			break
 		}
 	}
 	header := text[b.Start:max(b.Start, b.Header)]
 	if p.last.header == header && header != "" && p.last.page == b.Page-1 && (len(lines) == 0 || len(lines) == 1 && !p.statesUnit(lines[0])) && p.last.section == len(p.paths) {
 		lines = slices.Concat(lines, p.last.lines)
+	} else if unit := slices.IndexFunc(p.last.lines, p.statesUnit); followsTable && unit >= 0 && !slices.ContainsFunc(lines, p.statesUnit) &&
+		!slices.ContainsFunc(lines, p.isCaption) && !p.statesUnit(span{b.Start, min(b.End, b.Start+500)}) {
+		lines = append(lines, p.last.lines[unit]) // one note often covers several tables, such as one for each year
 	}
 	// The unit comes first, then what is nearest.
 	var kept []span
@@ -62,6 +67,8 @@ func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 }
 
 func (p *packer) statesUnit(s span) bool { return unitPhrase.MatchString(p.doc.Text[s.start:s.end]) }
+
+func (p *packer) isCaption(s span) bool { return captionStart.MatchString(p.doc.Text[s.start:s.end]) }
 
 // leadLine returns the part of a block that belongs to the lead of a table below it, and whether
 // the lead may begin further up.

@@ -18,6 +18,7 @@ var (
 
 // joinSigns moves currency signs, percent signs and parentheses that have a cell of their own into their number.
 func joinSigns(rows [][]string) {
+	signed := map[int]bool{} // columns whose numbers took a sign from the column before
 	for _, row := range rows {
 		if Filled(row) < 3 { // "Euro | €" is a key and its value
 			continue
@@ -34,8 +35,17 @@ func joinSigns(rows [][]string) {
 				continue
 			case len(row[previous]) <= 8 && (isAmount(cell) || cell == "—" || cell == "–") && currencyCell.MatchString(strings.TrimSpace(row[previous])):
 				row[previous], row[i] = "", strings.TrimSpace(row[previous])+cell
+				signed[i] = true
 			}
 			previous = i
+		}
+	}
+	// A number without a sign often spans both columns.
+	for _, row := range rows {
+		for i := 1; i+1 < len(row); i++ {
+			if signed[i+1] && row[i+1] == Spanned && isAmount(row[i]) {
+				row[i], row[i+1] = "", row[i]
+			}
 		}
 	}
 }

@@ -75,6 +75,22 @@ func TestEachChunkOfASheetHasItsTitleAndHeader_K4(t *testing.T) {
 	parsetest.WantReason(t, in, core.ReasonTextTooLarge)
 }
 
+func TestAUnitCoversTheTablesThatFollowIt_K4(t *testing.T) {
+	table := func(name string) string {
+		return "<table><tr><th>Item<th>2025" + strings.Repeat("<tr><td>"+name+" of the mill<td>1,200", 30) + "</table>"
+	}
+	page := "<p>Sales and costs were as follows (in millions):" + table("sales") + table("costs") + "<p>The staff has grown this year." + table("staff")
+	chunks, err := chunk.Split(parsetest.MustParse(t, "a.html", "", []byte(page)), chunk.Options{TargetWords: 40, MaxWords: 50, MaxBlockWords: 50})
+	if err != nil || len(chunks) < 9 {
+		t.Fatal(len(chunks), err)
+	}
+	for _, c := range chunks {
+		if staff := strings.Contains(c.Text, "staff"); staff == strings.Contains(c.Text, "in millions") && (!staff || !strings.Contains(c.Text, "costs of")) {
+			t.Errorf("chunk %d is %.80q", c.Ordinal, c.Text)
+		}
+	}
+}
+
 func TestOnlyTheOutermostFileIsAnArchive_K4(t *testing.T) {
 	for _, data := range []string{string(parsetest.MakeZip(t, parsetest.Entry{Name: "a.txt", Data: "x"})), "\x1F\x8B\x08\x00",
 		"a.pdf" + strings.Repeat("\x00", 252) + "ustar\x0000" + strings.Repeat("\x00", 247) + "%PDF-1.4 1 0 obj"} {

@@ -56,20 +56,21 @@ func isSlackDay(text string) bool {
 
 // parseSlackDay makes a paragraph of each message, with its time in UTC and its author.
 func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
-	b, names, title := j.NewBuilder(), map[string]string{}, ""
+	b, names := j.NewBuilder(), map[string]string{}
+	var first time.Time
 	err := eachJSON(j, json.RawMessage(t.Text), func(m slackMessage) error {
 		if name := core.FirstOf(m.Profile.RealName, m.Profile.Name); name != "" && len(name) < 200 {
 			names[m.User] = name
 		}
 		seconds, _ := strconv.ParseFloat(m.Time, 64) // 0 if it is malformed
 		at, text := time.Unix(int64(seconds), 0).UTC(), m.content(names)
-		if title == "" {
-			title = slackTitle(j.In.Name, at)
+		if first.IsZero() {
+			first = at
 		}
 		if text == "" || m.Subtype == "channel_join" || m.Subtype == "channel_leave" {
 			return nil
 		}
-		author := core.FirstOf(names[m.User], m.Username, m.Bot.Name, m.User, "Unknown")
+		author := core.FirstOf(names[m.User], m.Username, m.Bot.Name, m.User, "Bot")
 		if m.Thread != "" && m.Thread != m.Time {
 			author += " (in thread)"
 		}
@@ -78,7 +79,9 @@ func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.DoneText(core.TypeJSON, t, title), nil
+	out := b.DoneText(core.TypeJSON, t, slackTitle(j.In.Name, first))
+	out.Metadata["created"] = first.Format(time.RFC3339)
+	return out, nil
 }
 
 // slackTitle names the channel, which is the file's folder, and the day.
