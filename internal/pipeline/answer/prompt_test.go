@@ -1,7 +1,10 @@
 package answer
 
 import (
+	"fmt"
+	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,5 +81,24 @@ func TestL3_PromptsKeepToTheirSize(t *testing.T) {
 	limit := DefaultMaxPrompt(Ollama)
 	if m, _ := prompt(q, limit); len(m[1].Content) > limit*3/2 || !strings.Contains(m[1].Content, "First. ") || !strings.Contains(m[1].Content, " Last?") {
 		t.Errorf("with a long style and question: %d bytes", len(m[1].Content))
+	}
+}
+
+func TestL3_APromptShrinksToTheContextWindow(t *testing.T) {
+	s := answertest.Start(t, "")
+	q := Question{Text: "When?", Passages: slices.Repeat([]Passage{{Text: strings.Repeat("word ", 200)}}, 20)}
+	for window, want := range map[int]string{8000: "Now.[1]", 100: ""} {
+		s.SetHandler(func(w http.ResponseWriter, _ *http.Request, r answertest.Request) {
+			if len(r.Prompt()) > window { // as llama.cpp responds
+				http.Error(w, `{"error":{"code":400,"type":"exceed_context_size_error"}}`, http.StatusBadRequest)
+				return
+			}
+			answertest.Whole(w, "Now [1][20].")
+		})
+		before := len(s.Requests())
+		got, _, err := write(t.Context(), writer(t, s), q)
+		if calls := len(s.Requests()) - before; strings.TrimSpace(got) != want || calls > 4 || (want == "") != strings.Contains(fmt.Sprint(err), "context window") {
+			t.Errorf("a window of %d bytes: %q after %d calls, %v", window, got, calls, err)
+		}
 	}
 }

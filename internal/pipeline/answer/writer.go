@@ -62,12 +62,31 @@ type End struct {
 // Write generates an answer and passes each complete statement to emit. An error from emit stops
 // the answer and is returned. Other errors are a *[pipeline.Error], a *[breaker.Error] if the
 // model was not called, or the context's error.
+//
+// If the prompt exceeds the model's context window, Write halves it and tries again.
 func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) error) (End, error) {
+	for maxPrompt := w.config.MaxPrompt; ; {
+		messages, given := prompt(q, maxPrompt)
+		end, err := w.write(ctx, q, messages, given, emit)
+		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content)) / 2
+		if !exceedsContext(err) || maxPrompt < minPromptLimit {
+			return end, err
+		}
+	}
+}
+
+// exceedsContext reports whether llama.cpp or OpenAI rejected a prompt as too long.
+func exceedsContext(err error) bool {
+	status, ok := errors.AsType[*service.StatusError](err)
+	return ok && (strings.Contains(status.Detail, "exceed_context_size") || strings.Contains(status.Detail, "context_length_exceeded"))
+}
+
+// write answers from a prompt that holds the first given passages.
+func (w *Writer) write(ctx context.Context, q Question, messages []message, given int, emit func(Statement) error) (End, error) {
 	maxTokens := w.config.MaxTokens
 	if q.MaxTokens > 0 {
 		maxTokens = min(maxTokens, q.MaxTokens)
 	}
-	messages, given := prompt(q, w.config.MaxPrompt)
 	var r *reader
 	var got outcome
 	var emitErr error // returned by emit
@@ -183,6 +202,8 @@ func (w *Writer) negotiateAndSend(ctx context.Context, messages []message, maxTo
 			return outcome{}, err
 		case strings.Contains(status.Detail, "content_filter"), strings.Contains(status.Detail, "content_policy"):
 			return outcome{}, filteredError(w.client, status)
+		case exceedsContext(status):
+			return outcome{}, w.client.Error("REJECTED", status, "has too small a context window for this question. Enlarge it, or lower answers.max_tokens.")
 		case settled && !strings.Contains(status.Detail, "unsupported_"), tried == len(requests):
 			return outcome{}, w.client.Error("REJECTED", status,
 				"rejected the request with %v. If the prompt exceeds the model's context window, lower answers.max_prompt_bytes.", status)
