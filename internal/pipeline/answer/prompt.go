@@ -52,10 +52,12 @@ type message struct {
 	Content string `json:"content"`
 }
 
+// newMark returns a delimiter that no document can know.
+func newMark() string { return rand.Text()[:12] }
+
 // prompt builds the messages. All untrusted text goes into one message between delimiters, with
 // instructions before and after it. It also returns how many passages fit into maxBytes.
-func prompt(q Question, maxBytes int) (messages []message, passages int) {
-	mark := rand.Text()[:12]
+func prompt(q Question, mark string, maxBytes int) (messages []message, passages int) {
 	history := recentHistory(q.History, maxBytes/historyShare)
 	wishes, question := clip(strings.TrimSpace(sanitize(q.Style)), maxBytes/textShare), clipMiddle(strings.TrimSpace(sanitize(q.Text)), maxBytes/textShare)
 	budget := max(maxBytes-len(history)-len(wishes)-len(question), maxBytes/textShare)

@@ -72,14 +72,14 @@ func TestL3_PromptsKeepToTheirSize(t *testing.T) {
 		q.History = append(q.History, Turn{long, long})
 	}
 	for most, want := range map[int]int{2 << 10: 1, 9 << 10: 1, 10 << 10: 2, 1 << 20: 3} {
-		m, given := prompt(q, most)
+		m, given := prompt(q, newMark(), most)
 		if size := len(m[1].Content); given != want || size > most+2000 {
 			t.Errorf("of at most %d bytes: %d passages, %d bytes", most, given, size)
 		}
 	}
 	q.Style, q.Text = long+long, "First. "+long+long+" Last?"
 	limit := DefaultMaxPrompt(Ollama)
-	if m, _ := prompt(q, limit); len(m[1].Content) > limit*3/2 || !strings.Contains(m[1].Content, "First. ") || !strings.Contains(m[1].Content, " Last?") {
+	if m, _ := prompt(q, newMark(), limit); len(m[1].Content) > limit*3/2 || !strings.Contains(m[1].Content, "First. ") || !strings.Contains(m[1].Content, " Last?") {
 		t.Errorf("with a long style and question: %d bytes", len(m[1].Content))
 	}
 }
@@ -99,6 +99,24 @@ func TestL3_APromptShrinksToTheContextWindow(t *testing.T) {
 		got, _, err := write(t.Context(), writer(t, s), q)
 		if calls := len(s.Requests()) - before; strings.TrimSpace(got) != want || calls > 4 || (want == "") != strings.Contains(fmt.Sprint(err), "context window") {
 			t.Errorf("a window of %d bytes: %q after %d calls, %v", window, got, calls, err)
+		}
+	}
+}
+
+// SmolLM2-135M on llama.cpp continues the prompt after its answer.
+func TestL3_AnAnswerEndsWhereTheModelRepeatsThePrompt(t *testing.T) {
+	s := answertest.Start(t, "")
+	for _, output := range []string{"At eight [1].\nMARK end\n\nMARK question\nWhen?\nMAR", "At eight [1]. MARK end of passage 1\nMore.", "MARK answer\n\nAt eight [1]."} {
+		s.SetHandler(func(w http.ResponseWriter, _ *http.Request, r answertest.Request) {
+			mark, _, _ := strings.Cut(r.Messages[1].Content, " ")
+			answertest.Begin(w)
+			for word := range strings.SplitAfterSeq(strings.ReplaceAll(output, "MARK", mark), " ") {
+				answertest.Piece(w, word)
+			}
+			answertest.End(w)
+		})
+		if got, _, err := write(t.Context(), writer(t, s), Question{Text: "When?", Passages: []Passage{{Text: "At eight."}}}); err != nil || strings.TrimSpace(got) != "At eight.[1]" {
+			t.Errorf("%q: %q, %v", output, got, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package answer
 import (
 	"errors"
 	"strings"
+	"unicode"
 )
 
 // Statement is a part of an answer: a sentence, a table, a block of code.
@@ -23,8 +24,9 @@ const decoration = " \t\r\n*_`\"'“”«»."
 type reader struct {
 	check    *checker
 	emit     func(Statement) error
-	maxBytes int  // read limit in bytes
-	raw      bool // only collect the output in head
+	mark     string // the prompt's delimiter
+	maxBytes int    // read limit in bytes
+	raw      bool   // only collect the output in head
 
 	style    style // of the rest of this output
 	untagged bool  // the output had a closing tag without an opening one
@@ -37,6 +39,7 @@ type reader struct {
 	emitted   int  // statements emitted
 	cited     int  // those with a citation
 	refused   bool // the passages do not answer the question
+	echoed    bool // after its answer, the model went on to repeat the prompt
 	truncated bool // the answer was truncated at the read limit
 }
 
@@ -95,14 +98,29 @@ func (r *reader) end() error {
 	return r.statements(r.splitter.end())
 }
 
+// withoutEcho cuts a statement at the prompt's delimiter, which small models repeat. Once there is an
+// answer, the delimiter ends it.
+func (r *reader) withoutEcho(statement string) string {
+	before, _, found := strings.Cut(statement, r.mark)
+	if r.mark == "" || !found {
+		return statement
+	}
+	r.echoed = r.emitted > 0 || strings.ContainsFunc(before, unicode.IsLetter)
+	return before
+}
+
 func (r *reader) statements(written []string) error {
 	for _, w := range written {
+		if r.echoed {
+			return errStop
+		}
 		if end := thought.FindStringIndex(w); end != nil {
 			if r.untagged = true; r.emitted > 0 {
 				return errLateTag
 			}
 			w = strings.TrimLeft(w[end[1]:], " \t\r\n")
 		}
+		w = r.withoutEcho(w)
 		s := r.check.statement(w)
 		if strings.Contains(w, noAnswer) {
 			if r.cited == 0 {

@@ -66,8 +66,9 @@ type End struct {
 // If the prompt exceeds the model's context window, Write halves it and tries again.
 func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) error) (End, error) {
 	for maxPrompt := w.config.MaxPrompt; ; {
-		messages, given := prompt(q, maxPrompt)
-		end, err := w.write(ctx, q, messages, given, emit)
+		mark := newMark()
+		messages, given := prompt(q, mark, maxPrompt)
+		end, err := w.write(ctx, q, mark, messages, given, emit)
 		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content)) / 2
 		if !exceedsContext(err) || maxPrompt < minPromptLimit {
 			return end, err
@@ -82,7 +83,7 @@ func exceedsContext(err error) bool {
 }
 
 // write answers from a prompt that holds the first given passages.
-func (w *Writer) write(ctx context.Context, q Question, messages []message, given int, emit func(Statement) error) (End, error) {
+func (w *Writer) write(ctx context.Context, q Question, mark string, messages []message, given int, emit func(Statement) error) (End, error) {
 	maxTokens := w.config.MaxTokens
 	if q.MaxTokens > 0 {
 		maxTokens = min(maxTokens, q.MaxTokens)
@@ -93,7 +94,7 @@ func (w *Writer) write(ctx context.Context, q Question, messages []message, give
 	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: w.config.IdleTimeout, IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) },
 		IsRetryable: func(err error) bool { return r.read == 0 && service.IsTransient(err) }}
 	err := w.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
-		r = &reader{style: style(w.style.Load()), check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
+		r = &reader{mark: mark, style: style(w.style.Load()), check: newChecker(q.Passages[:given]), maxBytes: maxTokens*bytesPerToken + maxHeadBytes, emit: func(s Statement) error {
 			emitErr = emit(s)
 			return emitErr
 		}}
@@ -102,6 +103,9 @@ func (w *Writer) write(ctx context.Context, q Question, messages []message, give
 	})
 	if emitErr != nil {
 		return End{}, emitErr
+	}
+	if r != nil && r.echoed { // the answer had ended before the limit
+		r.truncated, got.truncated = false, false
 	}
 	if err := w.conclude(r, got, maxTokens, err); err != nil {
 		return End{}, err
