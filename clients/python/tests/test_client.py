@@ -72,8 +72,9 @@ class Client(unittest.TestCase):
 
     def test_several_knowledge_bases_dates_and_pages_l5(self) -> None:
         day, midnight = date(2024, 3, 14), datetime(2024, 3, 14, tzinfo=timezone.utc)
-        for id in ("left", "right"):
-            added = self.granary.create_kb(id).add_text("The pump leaks.", id="pump", date=day, metadata={"due": day}, wait=True)
+        for side in ("left", "right"):
+            kb = self.granary.create_kb(side)
+            added = kb.add_text("The pump leaks.", id="pump", date=day, metadata={"due": day}, wait=True)
             self.assertEqual((added.document.id, added.document.document_time), ("pump", midnight))
         kbs = {"left": 1, "right": 2}
         first = self.granary.search(kbs, "pump", page_size=1, recency_weight=0.5)

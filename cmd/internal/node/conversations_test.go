@@ -112,6 +112,9 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 	if out := got[0].Output; len(out[0].Results) != 0 || out[1].Content[0].Text != "No relevant passages were found." {
 		t.Errorf("with a filter that matches nothing: %+v", out)
 	}
+	if _, got = respond(t, s, strings.Replace(fields, `"vs_handbook"`, `"vs_none","vs_handbook"`, 1)); !reflect.DeepEqual(got[0].Output[1].Content, whole.Output[1].Content) {
+		t.Errorf("with a second store that is missing: %+v", got)
+	}
 	picture := `{"role":"user","content":[{"type":"input_image","image_url":"` + strings.Repeat("A", 4<<20) + `"}]}`
 	if status, got := respond(t, s, `"model":"handbook","input":[`+picture+`,{"role":"user","content":"When is the office open?"}]`); status != 200 || len(got[0].Output) != 1 {
 		t.Errorf("after a large picture, without the tool: %d %+v", status, got)

@@ -13,8 +13,8 @@ KnowledgeBases = Sequence[str] | Mapping[str, float]
 def targets(kbs: KnowledgeBases) -> list[v1.SearchTarget]:
     """Converts ids, with or without weights."""
     if isinstance(kbs, Mapping):
-        return [v1.SearchTarget(knowledge_base=id, weight=weight) for id, weight in kbs.items()]
-    return [v1.SearchTarget(knowledge_base=id) for id in ([kbs] if isinstance(kbs, str) else kbs)]
+        return [v1.SearchTarget(knowledge_base=name, weight=weight) for name, weight in kbs.items()]
+    return [v1.SearchTarget(knowledge_base=name) for name in ([kbs] if isinstance(kbs, str) else kbs)]
 
 
 def settings(retrieval: v1.RetrievalConfig | None, **shortcuts: float | None) -> v1.RetrievalConfig:

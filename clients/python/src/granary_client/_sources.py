@@ -145,7 +145,9 @@ def stable_id(name: str) -> str:
     return (readable[-80:].strip("-._") or "doc") + "-" + hashlib.sha256(data).hexdigest()[:8]
 
 
-def describe(spec: DocumentSpec, metadata: Metadata, expires: datetime.date | datetime.timedelta | None, date: datetime.date | None) -> None:
+def describe(
+    spec: DocumentSpec, metadata: Metadata, expires: datetime.date | datetime.timedelta | None, date: datetime.date | None
+) -> None:
     """Sets the typed metadata, the expiry and the date of a document spec."""
     for key, value in metadata.items():
         if isinstance(value, str):

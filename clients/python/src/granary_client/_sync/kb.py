@@ -228,7 +228,9 @@ class KnowledgeBase(Asking):
                 language=language,
                 min_revision=min_revision,
                 as_of_revision=as_of_revision,
-                retrieval=settings(retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight),
+                retrieval=settings(
+                    retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight
+                ),
                 page_size=page_size,
                 page_token=page_token,
                 as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
