@@ -64,7 +64,7 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 	if err != nil {
 		return nil, err
 	}
-	for _, hit := range found.GetHits() {
+	for _, hit := range found.GetHits()[:min(searchResults, len(found.GetHits()))] {
 		p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
 		out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip(hit.GetText(), resultChars), hitLink(ctx, hit)})
 	}

@@ -40,10 +40,7 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
           value={comment}
           onChange={(event) => setComment(event.target.value)}
         />
-        <Choices
-          kb={firstOf(request)}
-          choices={[...ratings, ["Missing", { ...about, kind: FeedbackKind.MISSING }]]}
-        />
+        <Choices kb={firstOf(request)} choices={[...ratings, ["Missing", { ...about, kind: FeedbackKind.MISSING }]]} />
       </Group>
     </Paper>
   );

@@ -16,9 +16,9 @@ export function Making({ found: { explain, applied, revision } }: { found: Searc
           {explain.reason}
         </Text>
         <Text size="sm" className="written">
-          {revision ? `Revision ${count(revision)} has` : "The knowledge bases have"} {count(explain.chunks, "chunk")} of {count(explain.documents, "document")}.
-          After filtering: {count(explain.eligibleChunks)}. Candidates: {count(explain.candidates)}.
-          {explain.terms.length > 0 && ` Query terms: ${explain.terms.join(", ")}.`}
+          {revision ? `Revision ${count(revision)} has` : "The knowledge bases have"} {count(explain.chunks, "chunk")}{" "}
+          of {count(explain.documents, "document")}. After filtering: {count(explain.eligibleChunks)}. Candidates:{" "}
+          {count(explain.candidates)}.{explain.terms.length > 0 && ` Query terms: ${explain.terms.join(", ")}.`}
         </Text>
         <Table
           fz="xs"

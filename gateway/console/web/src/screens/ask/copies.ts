@@ -51,12 +51,17 @@ for hit in ${handle}.search(${call}):
 export function asMcp(request: SearchRequest): string {
   const { knowledgeBase, query, filter, retrieval, asOfRevision } = request;
   const several = request.knowledgeBases.map((one) => one.knowledgeBase).join() || undefined;
-  const params = { name: "query", arguments: { query, knowledge_base: several, filter: filter || undefined, top_n: retrieval?.topN } };
+  const params = {
+    name: "query",
+    arguments: { query, knowledge_base: several, filter: filter || undefined, top_n: retrieval?.topN },
+  };
   const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params });
   const lost = (retrieval?.mode ?? retrieval?.fusion ?? retrieval?.keywordWeight) !== undefined;
   const note = lost ? "# MCP uses the knowledge base's own search mode, fusion and keyword weight.\n" : "";
   const ranked = several || (retrieval?.maxPerDocument ?? retrieval?.recencyWeight) !== undefined;
-  const plain = ranked ? "# MCP has no weights, and uses the knowledge base's own recency boost and hits per document.\n" : "";
+  const plain = ranked
+    ? "# MCP has no weights, and uses the knowledge base's own recency boost and hits per document.\n"
+    : "";
   const past = asOfRevision ? "# MCP always searches the latest revision.\n" : "";
   return (
     past +
