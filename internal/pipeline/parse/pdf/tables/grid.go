@@ -122,7 +122,7 @@ func (g *grid) isBoundary(c int) bool {
 	if g.rules.divides(g.columns[c].middle(), g.columns[c+1].middle()) {
 		return true
 	}
-	both, numbers, crossing := 0, 0, 0
+	both, numbers, afterNumbers, crossing := 0, 0, 0, 0
 	for _, r := range g.rows {
 		for i, f := range r {
 			switch {
@@ -132,11 +132,14 @@ func (g *grid) isBoundary(c int) bool {
 				if both++; r[i+1].isValue() {
 					numbers++
 				}
+				if f.kind == kindNumber && !marker.MatchString(f.Text) || f.kind == kindNumber && r[i+1].kind == kindNumber {
+					afterNumbers++
+				}
 			}
 		}
 	}
 	if g.framed {
-		return numbers > 1 && 2*numbers > both && crossing < both || both > 2 && 2*both > len(g.rows) && 4*crossing < both
+		return 2*afterNumbers > both && crossing < both || numbers > 1 && 2*numbers > both && crossing < both || both > 2 && 2*both > len(g.rows) && 4*crossing < both
 	}
 	return both > 0 && (numbers > 0 || crossing <= both)
 }

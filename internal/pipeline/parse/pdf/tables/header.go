@@ -45,6 +45,9 @@ func (g *grid) endsHeader(i int, named map[int]bool) bool {
 	if len(named) < len(g.columns)-1 {
 		return false
 	}
+	if len(named) == len(g.columns) && g.isWide(g.rulesBetween(above, r)) {
+		return true
+	}
 	if r[0].from > 0 {
 		// Its label may be wrapped, or span several rows.
 		return r.hasValue() && (len(above) == 1 && above[0].from == 0 || named[0] && g.isWide(g.rulesBetween(above, r)))
@@ -63,7 +66,8 @@ func (g *grid) textHeaderLines() int {
 		return 0
 	}
 	body := rows[1]
-	if len(rows) > 2 && first.filled() < len(g.columns)-1 && body.filled() > first.filled() && !body.first.hasValue() {
+	if len(rows) > 2 && !body.first.hasValue() && (first.filled() < len(g.columns)-1 && body.filled() > first.filled() ||
+		first.filled() < len(g.columns) && body.cells[0] == nil && body.filled() > 1 && !g.isWide(body.above)) {
 		body = rows[2] // the first row names groups of columns
 	}
 	if n := slices.IndexFunc(g.rows, func(r row) bool { return r[0] == body.first[0] }); n <= maxHeaderLines {

@@ -40,6 +40,11 @@ func (f *piece) isOpen() bool {
 	return len(f.Text) > 8 && strings.ContainsAny(f.Text[len(f.Text)-1:], ",-&/") || slices.Contains([]string{"and", "or", "of", "the", "to", "in", "for", "from", "by", "on", "with"}, last)
 }
 
+func (f *piece) startsUpper() bool {
+	r, _ := utf8.DecodeRuneInString(f.Text)
+	return unicode.IsUpper(r)
+}
+
 func (f *piece) startsLower() bool {
 	r, _ := utf8.DecodeRuneInString(f.Text)
 	return unicode.IsLower(r)
@@ -197,7 +202,12 @@ func markProse(all []*piece) {
 		if len(full) < 5 || 2*len(full) < len(run) {
 			continue
 		}
-		for _, f := range run[full[0] : full[len(full)-1]+1] {
+		end := full[len(full)-1] + 1
+		alone := func(k int) bool { return k+1 < len(run) || i == len(all) || all[i].Line != run[k].Line }
+		for end < len(run) && run[end-1].Base-run[end].Base < wrapPitch*run[end].Size && run[end].Left < box.Left+2*run[end].Size && alone(end) {
+			end++ // the short lines at the end of a column
+		}
+		for _, f := range run[full[0]:end] {
 			f.prose = true
 		}
 	}

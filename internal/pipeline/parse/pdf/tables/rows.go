@@ -74,14 +74,14 @@ func (g *grid) merge(lines []row) (rows []gridRow) {
 // isOneRow reports whether the lines between two rules are one row, and not a group of rows.
 func (g *grid) isOneRow(band []row, bands int) bool {
 	complete := count(band, func(r row) bool { return len(r) > 1 && r[0].from == 0 && !r[0].startsLower() && !r[1].startsLower() })
-	values := count(band, func(r row) bool { return r.hasValue() && 2*count(r, (*piece).isValue) >= len(r) })
-	labelled := count(band, func(r row) bool { return r[0].from == 0 && r.hasValue() })
 	for i := 1; i < len(band); i++ {
-		if r := band[i]; len(r) > 2 && len(r) == len(g.columns) && count(r, (*piece).startsLower) == 0 && band[i-1].base()-r.base() > 1.7*r.size() {
+		r := band[i]
+		apart := band[i-1].base()-r.base() > 1.7*r.size()
+		if len(r) == len(g.columns) && count(r, (*piece).startsUpper) == len(r) && (len(r) > 3 || len(r) > 2 && apart) {
 			return false
 		}
 	}
-	return labelled < 2 && values < 2 && (complete < 3 || bands > 4 && g.framed)
+	return count(band, row.hasValue) < 2 && (complete < 3 || bands > 4 && g.framed)
 }
 
 // loosePitch returns a distance that separates rows from wrapped lines, or 0 if all lines are spaced alike.

@@ -3,6 +3,7 @@ package tables
 import (
 	"math"
 	"slices"
+	"strconv"
 )
 
 // Distances between baselines, in font sizes.
@@ -196,7 +197,7 @@ func (g *grid) isOpenTable() bool {
 	// Pieces that were not drawn row by row may be side by side by chance.
 	scattered := 2*count(full, func(r row) bool { return r[1].Line < r[0].Line || r[1].Line > r[0].Line+3 }) > len(full)
 	switch {
-	case g.isChart(len(all)), len(full) < 2, len(g.columns) == 2 && 3*markers >= 2*len(full), long == len(g.columns):
+	case g.isChart(len(all)), g.hasLineNumbers(), len(full) < 2, len(g.columns) == 2 && 3*markers >= 2*len(full), long == len(g.columns):
 		return false
 	case 10*len(slices.Concat(full...)) < 4*len(full)*len(g.columns), 4*len(full) < len(g.rows):
 		return false
@@ -204,6 +205,20 @@ func (g *grid) isOpenTable() bool {
 		return len(full) > 2 && (numbers > 0 || len(g.columns) > 2) && 2*long < len(g.columns) && 5*len(all) > 3*len(g.rows)*len(g.columns)
 	}
 	return true
+}
+
+// hasLineNumbers reports whether a grid is text with numbered lines, as in transcripts and bills.
+func (g *grid) hasLineNumbers() bool {
+	const enough = 8
+	first, steps, last := g.column(0), 0, 0
+	for _, f := range first {
+		n, err := strconv.Atoi(f.Text)
+		if err == nil && n == last+1 && n < 100 {
+			steps++
+		}
+		last = n
+	}
+	return steps >= enough && steps >= len(g.rows)-2 && 2*count(g.rows, func(r row) bool { return len(r) > 2 || r.hasValue() }) < steps
 }
 
 // isChart reports whether a grid has nothing but scattered numbers.

@@ -50,6 +50,14 @@ Sold        12      13`: "[Rye|2025|2024] / Sold|10|11 / [Oats|2023|2022] / Sold
 1.   Open the sluice.
 2.   Wait for the wheel.
 3.   Lower the stone.`: "", `
+1    Q. Who ran the mill?
+2    The witness did not know.
+3    She was asked again.
+4    It was her brother.
+5    He left in the spring.
+6    Nobody followed him.
+7    The wheel stood still.
+8    The court adjourned.`: "", `
 The wheel is fed by a race that     from there the water falls on it
 leaves the river above the weir     and turns the upper of two stones
 and runs along the meadow, and      through a pair of wooden gears.`: "",
