@@ -38,6 +38,7 @@ type Tesseract struct {
 const (
 	psmAuto          = "3"
 	psmAutoOrient    = "1"
+	psmBlock         = "6"
 	maxAutoLanguages = 4 // each language adds processing time
 )
 
@@ -64,19 +65,27 @@ func (t *Tesseract) Recognize(ctx context.Context, p parse.Picture) ([]parse.Rec
 		return nil, err
 	}
 	// Orientation detection takes as long as recognition, and most pages are upright.
-	if slices.ContainsFunc(pages, func(p page) bool { return p.lowConfidence() }) {
-		turned, _ := t.read(ctx, p, languages, psmAutoOrient) // on failure, keep the first result
-		for i := range min(len(pages), len(turned)) {
-			if turned[i].sure > pages[i].sure {
-				pages[i] = turned[i]
-			}
-		}
-	}
+	t.readAgain(ctx, p, languages, psmAutoOrient, pages, page.lowConfidence)
+	t.readAgain(ctx, p, languages, psmBlock, pages, page.isFigures)
 	out := make([]parse.Recognized, len(pages))
 	for i, p := range pages {
 		out[i] = parse.Recognized{Text: string(p.text), Doubtful: p.lowConfidence(), Words: p.words}
 	}
 	return out, nil
+}
+
+// readAgain tries another mode for the pages that need it, and keeps its result unless that is clearly
+// worse. The confidence in the same word varies between modes.
+func (t *Tesseract) readAgain(ctx context.Context, p parse.Picture, languages, mode string, pages []page, needs func(page) bool) {
+	if !slices.ContainsFunc(pages, needs) {
+		return
+	}
+	again, _ := t.read(ctx, p, languages, mode) // on failure, keep the first result
+	for i := range min(len(pages), len(again)) {
+		if needs(pages[i]) && 10*again[i].sure >= 9*pages[i].sure {
+			pages[i] = again[i]
+		}
+	}
 }
 
 func (t *Tesseract) read(ctx context.Context, p parse.Picture, languages, mode string) ([]page, error) {
