@@ -24,7 +24,7 @@ func arrange(lines []pdfLine, rules []pdfBox) []pdfLine {
 		}
 	}
 	rtl := 2*fromRight > len(lines)
-	lines = inReadingOrder(withTables(lines, rules, rtl), rtl)
+	lines = joinTables(inReadingOrder(withTables(lines, rules, rtl), rtl))
 	for i := range lines {
 		lines[i].words = nil
 		for k := range lines[i].cells {

@@ -97,6 +97,54 @@ func fragmentsOf(lines []pdfLine, mirror func(left, right float32) (float32, flo
 	return out, append(starts, len(out))
 }
 
+// joinTables joins a table without a header to the one above it, if they have the same columns and
+// only subheadings lie between them.
+func joinTables(lines []pdfLine) (out []pdfLine) {
+	last := -1 // index in out of the last table
+	for _, l := range lines {
+		if l.table != nil && last >= 0 && out[last].absorb(out[last+1:], l) {
+			out = out[:last+1]
+			continue
+		}
+		if out = append(out, l); l.table != nil {
+			last = len(out) - 1
+		}
+	}
+	return out
+}
+
+// absorb appends subheadings and the rows of next to the table of l, or reports false.
+func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
+	const maxSubheadings = 8
+	a, b, gap := l.table, next.table, l.low-next.base
+	if a.header == 0 || b.header > 0 || len(between) > maxSubheadings || gap < 0 || gap > (5+3*float32(len(between)))*l.size {
+		return false
+	}
+	columns := make([]int, len(b.edges)) // of a, for those of b
+	for i := 1; i < len(columns); i++ {
+		if columns[i] = slices.IndexFunc(a.edges, func(x float32) bool { return max(x-b.edges[i], b.edges[i]-x) < 2*l.size }); columns[i] <= columns[i-1] {
+			return false
+		}
+	}
+	if slices.ContainsFunc(between, func(s pdfLine) bool {
+		return !s.isPlaced() || s.right > a.edges[1] || s.size > 1.3*l.size || strings.HasSuffix(s.text, ".")
+	}) {
+		return false
+	}
+	for _, s := range between {
+		a.rows, l.text = append(a.rows, []string{s.text}), l.text+" "+s.text
+	}
+	for _, row := range b.rows {
+		cells := make([]string, len(a.edges))
+		for i, cell := range row {
+			cells[columns[i]] = cell
+		}
+		a.rows = append(a.rows, cells)
+	}
+	l.text, l.low = l.text+" "+next.text, next.low
+	return true
+}
+
 // continueTables repeats the header of a table where it continues on the next page without one.
 func continueTables(pages [][]pdfLine) {
 	const between = 2 // lines such as page numbers
@@ -130,6 +178,9 @@ func (y *pdfLayout) table(t *pdfTable) error {
 			texts = texts[:len(texts)-1]
 		}
 		lines[i] = core.Collapse(core.StripControl(strings.ToValidUTF8(strings.Join(texts, " | "), "\uFFFD")))
+	}
+	if h := t.header; h > 0 && h+1 < len(lines) && isUnitLine(lines[h]) && !strings.Contains(lines[h], "|") {
+		t.header++
 	}
 	n := len(y.b.Blocks)
 	err := y.b.Add(pipeline.BlockTable, 0, strings.Join(lines, "\n"))

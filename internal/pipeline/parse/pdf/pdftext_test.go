@@ -274,3 +274,16 @@ func TestPDFLinesThatOnlyResembleRunningHeadersStay_K4(t *testing.T) {
 	}
 	wantPDF(t, pdfSample{pages: pages}, want)
 }
+
+func TestPDFTableContinuesBelowAGapAndASubheading_K4(t *testing.T) {
+	row := func(y int, label, a, b string) string {
+		return pdfAt("F1", 20, y, label) + pdfAt("F1", 200, y, a) + pdfAt("F1", 300, y, b)
+	}
+	page := row(380, "Item", "2025", "2024") + pdfLines(368, "\\(in millions\\)") + row(356, "Cash", "10", "11") +
+		pdfLines(289, "*Liabilities") + row(277, "Loans", "12", "13") + row(265, "Wages", "14", "15")
+	p := parsetest.MustParse(t, "a.pdf", "", pdfSample{pages: []string{page}}.bytes())
+	parsetest.WantOutline(t, p, "table@1 Item | 2025 | 2024⏎(in millions)⏎Cash | 10 | 11⏎Liabilities⏎Loans | 12 | 13⏎Wages | 14 | 15")
+	if header := p.Text[:p.Blocks[0].Header]; !strings.HasSuffix(header, "(in millions)") {
+		t.Errorf("the header is %q", header)
+	}
+}

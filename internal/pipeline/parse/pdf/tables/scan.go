@@ -202,7 +202,7 @@ func (g *grid) isOpenTable() bool {
 	case 10*len(slices.Concat(full...)) < 4*len(full)*len(g.columns), 4*len(full) < len(g.rows):
 		return false
 	case scattered:
-		return len(full) > 2 && (numbers > 0 || len(g.columns) > 2) && 2*long < len(g.columns) && 2*len(slices.Concat(full...)) > len(full)*len(g.columns) && 2*len(full) > len(g.rows)
+		return len(full) > 2 && (numbers > 0 || len(g.columns) > 2) && 2*long < len(g.columns) && 3*len(slices.Concat(full...)) > 2*len(full)*len(g.columns) && 5*len(full) > 3*len(g.rows)
 	}
 	return true
 }

@@ -138,7 +138,7 @@ func (p *page) takeFrame(frame rules) {
 // isPartOfTable reports whether a frame has no header, and surrounds only some rows of a table.
 func (p *page) isPartOfTable(g *grid) bool {
 	above, first := g.rules.box(), slices.MaxFunc(g.rows, func(a, b row) int { return len(a) - len(b) })
-	above.Bottom, above.Top = above.Top, above.Top+3*first.size()
+	above.Bottom, above.Top = above.Top, above.Top+farPitch*first.size()
 	return g.headerLines() == 0 && slices.ContainsFunc(g.rows, row.hasValue) &&
 		slices.ContainsFunc(rowsOf(p.inside(above)), func(r row) bool { return len(r) > 1 && shareGaps(r, first) })
 }
