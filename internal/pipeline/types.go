@@ -59,7 +59,7 @@ type Parsed struct {
 // them.
 type Chunk struct {
 	Ordinal  int      // 0-based position in the document
-	Text     string   // a repeated table header, if any, and Parsed.Text[Start:End]
+	Text     string   // a table's repeated title, unit and header, if any, and Parsed.Text[Start:End]
 	Start    int      // byte offset into Parsed.Text, inclusive
 	End      int      // byte offset into Parsed.Text, exclusive
 	Page     int      // the page that it lies on, 0 when the format has none
