@@ -150,7 +150,8 @@ export class KnowledgeBase {
 
   private async membersOf(added: Added[]): Promise<Added[]> {
     const members: Added[] = [];
-    for (const { source, document: archive } of added.filter((one) => one.document.state === DocumentState.READY_EMPTY)) {
+    const empty = added.filter((one) => one.document.state === DocumentState.READY_EMPTY);
+    for (const { source, document: archive } of empty) {
       for await (const document of this.members(archive.name)) {
         if (document.archive === archive.name && document.state !== DocumentState.DELETING) {
           members.push({ source: `${source}/${document.displayName}`, document, duplicate: false, updated: false });

@@ -68,7 +68,7 @@ func hasSignColumns(rows [][]string) bool {
 	}
 	for _, row := range rows[:min(len(rows), HeadRows)] {
 		for i, cell := range row {
-			named := i < len(rows[0]) && HasText(rows[0][i]) && columnsOfCell(rows[0], i) == 1 && !isPeriod(cellAt(rows[0], i))
+			named := i < len(rows[0]) && HasText(rows[0][i]) && columnsOfCell(rows[0], i) == 1 && !isPeriod(cellAt(rows[0], i)) && !isSign(rows[0][i])
 			if !named && isSign(cell) {
 				return true
 			}
