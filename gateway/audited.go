@@ -157,7 +157,7 @@ func (s *auditedStream) record(phase string, err error) error {
 	if len(s.targets) == 0 || connect.CodeOf(err) == connect.CodeInvalidArgument {
 		return s.g.cfg.Audit.Record(a)
 	}
-	return s.g.recordEach(a, s.targets)
+	return s.g.recordEach(a, s.targets, c.failedTargets)
 }
 
 // scopeNow is the part of the audit of who has a tenant's name now: what operators do to

@@ -27,6 +27,8 @@ type call struct {
 	revision  int64     // of the knowledge base, from the last reply of its grain
 	bypass    string    // how the call bypassed access rules, for the audit log; see noteBypass
 
+	failedTargets map[string]*kb.Error // of a search in several knowledge bases, by name; for the audit log
+
 	authFailure string // why the credential was rejected; for the log, never for the caller
 }
 

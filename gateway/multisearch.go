@@ -66,6 +66,7 @@ func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.Se
 	}
 	var mu sync.Mutex
 	shared, original := callOf(ctx), *callOf(ctx)
+	shared.failedTargets = make(map[string]*kb.Error)
 	return s.cfg.MultiSearcher.Search(ctx, req, func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 		own := original // a call is not safe for concurrent use
 		ctx = context.WithValue(ctx, callKey{}, &own)
@@ -73,14 +74,14 @@ func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.Se
 		if err == nil && reply.GetSearch() == nil {
 			err = errReply
 		}
+		mu.Lock()
+		defer mu.Unlock()
 		if err != nil {
 			if e := s.classify(ctx, connect.Spec{Procedure: granaryv1connect.SearchServiceSearchProcedure}, err); e != nil {
-				return nil, e
+				shared.failedTargets[knowledgeBasesPrefix+id], err = e, e
 			}
 			return nil, err
 		}
-		mu.Lock()
-		defer mu.Unlock()
 		if own.bypass != "" {
 			shared.bypass = own.bypass
 		}
@@ -105,13 +106,16 @@ func targetsOf(msg any) (names []string) {
 // maxSearchTargets is the limit of SearchRequest.knowledge_bases.
 const maxSearchTargets = 16
 
-// recordEach writes an audit record for each resource. They are written concurrently, to share one disk sync.
-func (g *Gateway) recordEach(a journal.Access, resources []string) error {
+// recordEach writes an audit record for each resource, with its own outcome. They are written concurrently, to share one disk sync.
+func (g *Gateway) recordEach(a journal.Access, resources []string, failed map[string]*kb.Error) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(resources))
 	for i, resource := range resources {
 		record := a
 		record.Resource = resource
+		if e := failed[resource]; e != nil {
+			record.Code, record.Reason = codes[e.Code].String(), e.Reason
+		}
 		all.Go(func() { errs[i] = g.cfg.Audit.Record(record) })
 	}
 	all.Wait()
