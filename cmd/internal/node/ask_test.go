@@ -105,7 +105,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND || got.end.GetMessage() == "" || len(model.Requests()) != asked {
 		t.Errorf("without hits: %v, %v", got, err)
 	}
-	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Which enzyme splits lactose in the office?"})
+	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Which enzyme splits lactose?"})
 	if err != nil || !got.found.GetDoubtful() || len(got.said) == 0 {
 		t.Errorf("with low confidence: %v, %v", got, err)
 	}
