@@ -12,6 +12,11 @@ export function nameOf({ displayName, title, document }: Source): string {
   return displayName || title || document.slice(document.lastIndexOf("/") + 1);
 }
 
+/** The name for end users, who know titles better than file names. Some programs give every file a placeholder title. */
+export function titleOf(source: Source): string {
+  return source.title && !/^untitled\b/i.test(source.title) ? source.title : nameOf(source);
+}
+
 /** The headings above a passage, without those that repeat the name that is shown or each other. */
 export function trailOf({ headings = [] }: Source, name: string): string {
   return headings.filter((heading, i) => heading !== (headings[i - 1] ?? name)).join(" › ");

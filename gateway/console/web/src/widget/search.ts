@@ -2,7 +2,7 @@ import { element, fill } from "../text/dom";
 import { isPlain } from "../text/excerpt";
 import { renderMarkdown } from "../text/markdown";
 import { highlight, markEnd, markStart, unmarked } from "../text/marks";
-import { nameOf, trailOf, withoutHeadings } from "../text/passage";
+import { titleOf, trailOf, withoutHeadings } from "../text/passage";
 import type { Hit } from "./api";
 import { button, type Context, fileIcon, icon, note, opener, problem, progress, thumbs } from "./parts";
 import { Suggestions } from "./suggestions";
@@ -112,9 +112,9 @@ export class SearchView {
   }
 }
 
-/** The title of a hit's document, and the place in it. End users know titles better than file names. */
+/** The title of a hit's document, and the place in it. */
 export function caption(hit: Hit, pageLabel: string): [HTMLElement, HTMLElement] {
-  const name = hit.title || nameOf(hit);
+  const name = titleOf(hit);
   const place = [trailOf(hit, name), hit.page && `${pageLabel} ${hit.page}`].filter(Boolean).join(" · ");
   return [element("b", { dir: "auto" }, name), element("small", { dir: "auto" }, place)];
 }

@@ -1,6 +1,6 @@
 import { element, fill } from "../text/dom";
 import { renderExcerpt } from "../text/excerpt";
-import { nameOf } from "../text/passage";
+import { nameOf, titleOf } from "../text/passage";
 import { save } from "../ui/save";
 import type { Api, Hit } from "./api";
 import type { Labels } from "./labels";
@@ -56,7 +56,7 @@ export class Viewer {
     try {
       this.stored = (await this.api.call<{ document: Stored }>("DocumentService/GetDocument", { name })).document;
       const file = nameOf({ ...this.stored, document: name });
-      const title = this.stored.title || file;
+      const title = titleOf({ ...this.stored, document: name });
       const details = [title !== file && file, page && `${this.labels.page} ${page}`].filter(Boolean).join(" · ");
       const text = element("span", {}, element("b", { dir: "auto" }, title), element("small", {}, details));
       fill(this.heading, fileIcon(this.stored.mediaType), text);
