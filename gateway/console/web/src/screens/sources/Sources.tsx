@@ -24,56 +24,60 @@ export default function Sources({ kb }: { kb: string }): ReactNode {
   return <KbPage kb={kb}>{(base) => <Connectors base={base} />}</KbPage>;
 }
 
-function columnsOf(kb: string, types: ConnectorType[]): Columns<Connector> {
-  return {
-    Source: ({ name, type }) => {
-      const known = types.find((each) => each.type === type);
-      return (
-        <>
-          <Anchor component={Link} size="sm" fw={600} to={`/kbs/${kb}/sources?source=${idOf(name)}`}>
-            {idOf(name)}
-          </Anchor>
-          <Aside>
-            {known?.displayName ?? type}
-            {known && !known.verified && " (not yet run against the real service)"}
-          </Aside>
-        </>
-      );
-    },
-    Documents: ({ documentCounts, permissionsSyncTime }) => (
-      <>
-        {count(Object.values(documentCounts).reduce((sum, n) => sum + n, 0n))}
-        {permissionsSyncTime && (
-          <Aside>
-            permissions synced <When time={permissionsSyncTime} />
-          </Aside>
-        )}
-      </>
-    ),
-    Schedule: ({ interval, paused, nextRunTime }) => (
-      <>
-        {interval ? `every ${took(interval)}` : "on demand"}
-        {paused && ", paused"}
-        {nextRunTime && (
-          <Aside>
-            next <When time={nextRunTime} />
-          </Aside>
-        )}
-      </>
-    ),
-    "Last run": ({ lastRun }) =>
-      lastRun ? (
-        <>
-          <Outcome run={lastRun} />
-          <Aside>
-            started <When time={lastRun.beginTime} />
-          </Aside>
-        </>
-      ) : (
-        "never"
-      ),
-  };
+function useTypes(): ConnectorType[] {
+  return useRead(listConnectorTypes, {}, { staleTime: 300_000 }).data?.types ?? [];
 }
+
+function SourceName({ connector: { name, type } }: { connector: Connector }): ReactNode {
+  const known = useTypes().find((each) => each.type === type);
+  return (
+    <>
+      <Anchor component={Link} size="sm" fw={600} to={`/kbs/${name.split("/")[1]}/sources?source=${idOf(name)}`}>
+        {idOf(name)}
+      </Anchor>
+      <Aside>
+        {known?.displayName ?? type}
+        {known && !known.verified && " (not yet run against the real service)"}
+      </Aside>
+    </>
+  );
+}
+
+const columns: Columns<Connector> = {
+  Source: (connector) => <SourceName connector={connector} />,
+  Documents: ({ documentCounts, permissionsSyncTime }) => (
+    <>
+      {count(Object.values(documentCounts).reduce((sum, n) => sum + n, 0n))}
+      {permissionsSyncTime && (
+        <Aside>
+          permissions synced <When time={permissionsSyncTime} />
+        </Aside>
+      )}
+    </>
+  ),
+  Schedule: ({ interval, paused, nextRunTime }) => (
+    <>
+      {interval ? `every ${took(interval)}` : "on demand"}
+      {paused && ", paused"}
+      {nextRunTime && (
+        <Aside>
+          next <When time={nextRunTime} />
+        </Aside>
+      )}
+    </>
+  ),
+  "Last run": ({ lastRun }) =>
+    lastRun ? (
+      <>
+        <Outcome run={lastRun} />
+        <Aside>
+          started <When time={lastRun.beginTime} />
+        </Aside>
+      </>
+    ) : (
+      "never"
+    ),
+};
 
 function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
   const list = useRead(
@@ -81,7 +85,7 @@ function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
     { parent: base.name },
     { refetchInterval: ({ state }) => (state.data?.connectors.some((c) => isRunning(c.lastRun)) ? 1000 : 15_000) },
   );
-  const types = useRead(listConnectorTypes, {}, { staleTime: 300_000 }).data?.types ?? [];
+  const types = useTypes();
   const run = useChange(runConnector, listConnectors);
   const [admin, editor] = [useMay("admin", base), useMay("editor", base)];
   const [address, change] = useAddress();
@@ -114,7 +118,7 @@ function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
               label="Sources"
               rows={connectors}
               keyOf={({ name }) => name}
-              columns={columnsOf(idOf(base.name), types)}
+              columns={columns}
               actions={editor && actions}
             >
               <Empty title="No sources">An admin can connect a source to keep this knowledge base up to date.</Empty>
