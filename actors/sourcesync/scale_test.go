@@ -92,6 +92,7 @@ func (f *folder) Ask(_ context.Context, _, _, _ string, m proto.Message) (proto.
 func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
+	runtime.GC() // the second cycle empties the pools
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
