@@ -56,7 +56,7 @@ func streamRequests(t *testing.T) map[string][]string {
 
 // asksNoGrain are RPCs that are answered without a grain, or from elsewhere.
 var asksNoGrain = []string{
-	"WhoAmI", "AppendUpload", "UploadPart", // of the call alone
+	"ListConnectorTypes", "WhoAmI", "AppendUpload", "UploadPart", // of the call alone
 	"GetFile", "ListFiles", "DownloadFile",
 	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
 	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup",

@@ -137,8 +137,10 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"UpdateConnector": one(func(m *matrix) proto.Message {
 		return &granaryv1.UpdateConnectorRequest{Connector: &granaryv1.Connector{Name: m.connectorName(), Paused: true}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"paused"}}}
 	}),
-	"DeleteConnector": one(func(m *matrix) proto.Message { return &granaryv1.DeleteConnectorRequest{Name: m.connectorName()} }),
-	"RunConnector":    one(func(m *matrix) proto.Message { return &granaryv1.RunConnectorRequest{Name: m.connectorName()} }),
+	"DeleteConnector": one(func(m *matrix) proto.Message {
+		return &granaryv1.DeleteConnectorRequest{Name: m.name() + "/connectors/files"}
+	}),
+	"RunConnector": one(func(m *matrix) proto.Message { return &granaryv1.RunConnectorRequest{Name: m.connectorName()} }),
 	"CheckConnector": one(func(m *matrix) proto.Message {
 		return &granaryv1.CheckConnectorRequest{Parent: m.name(), Connector: &granaryv1.Connector{Name: m.connectorName()}}
 	}),
