@@ -360,7 +360,8 @@ class KnowledgeBase(Asking):
         if isinstance(include, str) or isinstance(exclude, str):
             raise TypeError("include and exclude take a list of patterns")
         connector = v1.Connector(type=type, settings=dict(settings), include=list(include), exclude=list(exclude), interval=every)
-        answer = self._api.connector.create_connector(v1.CreateConnectorRequest(parent=self.id, connector_id=id, connector=connector))
+        request = v1.CreateConnectorRequest(parent=self.id, connector_id=id, connector=connector)
+        answer = self._api.connector.create_connector(request)
         assert answer.connector
         return answer.connector
 
