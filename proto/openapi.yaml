@@ -36,6 +36,11 @@ tags:
       adding them to a knowledge base. Drafts are temporary and may be lost before they expire: commit
       anything that you need to keep. Anyone who can add documents to a knowledge base can use its
       drafts.
+  - name: ConnectorService
+    description: |-
+      Keeps a knowledge base in sync with external sources, such as a bucket, a drive or a wiki. Each
+      run adds new and changed items, updates their permissions, and deletes the documents of removed
+      items. The websites of SiteService are the connectors of the type website.
   - name: SiteService
     description: |-
       Syncs websites into a knowledge base. Each sync run adds new and changed pages, and deletes the
@@ -520,6 +525,9 @@ paths:
         URL is fetched each time it is added; if the page is unchanged, the new version reuses the
         indexed content.
 
+        When a ZIP or tar archive is processed, each file in it becomes a document of its own; see
+        Document.archive. The archive itself ends as READY_EMPTY once they are all queued.
+
         Errors: ALREADY_EXISTS (DOCUMENT_DUPLICATE), RESOURCE_EXHAUSTED (DOCUMENT_LIMIT,
         STORAGE_LIMIT), NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (UPLOAD_INVALID,
         URL_NOT_VALID), NOT_FOUND (FILE_NOT_FOUND).
@@ -631,6 +639,14 @@ paths:
                   description: |-
                     Restricts who sees the document. If unset, a new document has no rule, and an existing one
                     keeps its rule. A document created from a file of the tenant cannot have one.
+                documentTime:
+                  description: |-
+                    The document's own date, such as when it was published or last modified at its source. If
+                    unset, identical content keeps the date that was set, and changed content loses it.
+                  type: string
+                  format: date-time
+                  examples:
+                    - "2027-01-01T09:00:00Z"
                 file:
                   description: The files.
                   type: array
@@ -1065,10 +1081,10 @@ paths:
       tags:
         - DocumentService
       operationId: getDocumentText
-      summary: Returns the extracted text of a document
+      summary: Returns the extracted text of a document, as plain text or Markdown
       description: |-
-        Returns the extracted text of a document. The byte offsets of chunks and hits refer to this
-        text.
+        Returns the extracted text of a document, as plain text or Markdown. The byte offsets of chunks
+        and hits refer to the plain text.
 
         Required role: viewer.
       x-granary-role: viewer
@@ -1688,6 +1704,324 @@ paths:
                 type: object
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/ListConnectorTypes:
+    post:
+      tags:
+        - ConnectorService
+      operationId: listConnectorTypes
+      summary: Lists the types of connectors that this server has, with their settings
+      description: |-
+        Lists the types of connectors that this server has, with their settings.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListConnectorTypesRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListConnectorTypesResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/CreateConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: createConnector
+      summary: Checks the connection and adds a connector
+      description: |-
+        Checks the connection and adds a connector. With an interval, the first run starts immediately;
+        otherwise call RunConnector.
+
+        Errors: those of CheckConnector, ALREADY_EXISTS (CONNECTOR_EXISTS),
+        RESOURCE_EXHAUSTED (TOO_MANY) above 100 connectors.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CreateConnectorRequest"
+            example:
+              parent: handbook
+              connectorId: files
+              skipCheck: true
+              connector:
+                type: webdav
+                settings:
+                  url: https://docs.example.com/dav/
+                  username: sync
+                  password: secret
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CreateConnectorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/GetConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: getConnector
+      summary: Returns a connector and its status, without secrets
+      description: |-
+        Returns a connector and its status, without secrets.
+
+        Errors: NOT_FOUND (CONNECTOR_NOT_FOUND).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetConnectorRequest"
+            example:
+              name: knowledgeBases/handbook/connectors/files
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetConnectorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/ListConnectors:
+    post:
+      tags:
+        - ConnectorService
+      operationId: listConnectors
+      summary: Lists the connectors of a knowledge base, ordered by name
+      description: |-
+        Lists the connectors of a knowledge base, ordered by name.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListConnectorsRequest"
+            example:
+              parent: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListConnectorsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/UpdateConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: updateConnector
+      summary: Updates a connector, for example to rotate its credentials
+      description: |-
+        Updates a connector, for example to rotate its credentials. New settings are checked first, and
+        restart a run in progress.
+
+        Errors: those of CheckConnector, NOT_FOUND (CONNECTOR_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpdateConnectorRequest"
+            example:
+              connector:
+                name: knowledgeBases/handbook/connectors/files
+                exclude:
+                  - archive/
+              updateMask: exclude
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpdateConnectorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/DeleteConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: deleteConnector
+      summary: Stops a connector and removes it
+      description: |-
+        Stops a connector and removes it.
+
+        Errors: NOT_FOUND (CONNECTOR_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteConnectorRequest"
+            example:
+              name: knowledgeBases/handbook/connectors/files
+              deleteDocuments: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/RunConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: runConnector
+      summary: Starts a run and returns immediately
+      description: |-
+        Starts a run and returns immediately. Track it with GetConnector or ListConnectorRuns. If a run
+        is in progress, that run is returned.
+
+        Errors: FAILED_PRECONDITION (SITE_RUNNING) if force is set
+        and the run in progress was started without it.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RunConnectorRequest"
+            example:
+              name: knowledgeBases/handbook/connectors/files
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RunConnectorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/ListConnectorRuns:
+    post:
+      tags:
+        - ConnectorService
+      operationId: listConnectorRuns
+      summary: Lists the last 20 runs of a connector, newest first
+      description: |-
+        Lists the last 20 runs of a connector, newest first.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListConnectorRunsRequest"
+            example:
+              parent: knowledgeBases/handbook/connectors/files
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListConnectorRunsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/CheckConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: checkConnector
+      summary: Tests the address, the credentials and their scopes, and stores nothing
+      description: |-
+        Tests the address, the credentials and their scopes, and stores nothing. Errors:
+        INVALID_ARGUMENT (CONNECTOR_SETTING_INVALID), FAILED_PRECONDITION
+        (CONNECTOR_CREDENTIALS_REJECTED, CONNECTOR_ADDRESS_WRONG, CONNECTOR_SCOPE_MISSING,
+        CONNECTOR_THROTTLED, CONNECTOR_UNAVAILABLE). The metadata setting names the setting to fix.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CheckConnectorRequest"
+            example:
+              parent: handbook
+              connector:
+                name: knowledgeBases/handbook/connectors/files
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CheckConnectorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConnectorService/PreviewConnector:
+    post:
+      tags:
+        - ConnectorService
+      operationId: previewConnector
+      summary: Reports what a run would do (a dry run)
+      description: |-
+        Reports what a run would do (a dry run). It lists the source, and fetches and changes nothing.
+
+        Errors: those of CheckConnector.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PreviewConnectorRequest"
+            example:
+              parent: handbook
+              connector:
+                name: knowledgeBases/handbook/connectors/files
+                include:
+                  - "*.pdf"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PreviewConnectorResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.SiteService/CreateSite:
     post:
       tags:
@@ -1943,13 +2277,14 @@ paths:
       tags:
         - SearchService
       operationId: search
-      summary: Searches a knowledge base with hybrid, semantic or keyword search
+      summary: Searches one or several knowledge bases with hybrid, semantic or keyword search
       description: |-
-        Searches a knowledge base with hybrid, semantic or keyword search. Returns the best-matching
-        chunks.
+        Searches one or several knowledge bases with hybrid, semantic or keyword search. Returns the
+        best-matching chunks.
 
-        Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID,
-        QUERY_EMPTY), FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
+        Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT
+        (FILTER_INVALID, QUERY_EMPTY, PAGE_TOKEN_INVALID),
+        FAILED_PRECONDITION (REVISION_NOT_REACHED, REVISION_NOT_KEPT, GENERATION_STATE).
 
         Required role: viewer.
       x-granary-role: viewer
@@ -2004,6 +2339,73 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/ExplainSearchResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.SearchService/Suggest:
+    post:
+      tags:
+        - SearchService
+      operationId: suggest
+      summary: Completes what a user is typing (autocomplete) from the titles, names and headings of searchable documents
+      description: |-
+        Completes what a user is typing (autocomplete) from the titles, names and headings of
+        searchable documents. It embeds nothing and is not counted in analytics.
+
+        Errors: NOT_FOUND
+        (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SuggestRequest"
+            example:
+              knowledgeBase: handbook
+              query: opening h
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SuggestResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.SearchService/ListFacets:
+    post:
+      tags:
+        - SearchService
+      operationId: listFacets
+      summary: Counts searchable documents by media type, language and metadata value
+      description: |-
+        Counts searchable documents by media type, language and metadata value. Without fields, it
+        lists the keys and values that exist.
+
+        Errors: those of Suggest.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListFacetsRequest"
+            example:
+              knowledgeBase: handbook
+              fields:
+                - type
+                - metadata.tags
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListFacetsResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.SearchService/GiveFeedback:
@@ -5423,14 +5825,12 @@ components:
     AskRequest:
       type: object
       required:
-        - knowledgeBase
         - question
       properties:
         knowledgeBase:
-          description: "Format: knowledgeBases/{id} or {id}."
+          description: "Format: knowledgeBases/{id} or {id}. Required unless knowledgeBases is set."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
-          minLength: 1
+          pattern: ^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 78
         question:
           description: |-
@@ -5493,6 +5893,12 @@ components:
           description: "Continues a stored conversation of the same caller: its turns precede those of history."
           type: string
           maxLength: 64
+        knowledgeBases:
+          description: Answers from up to 16 knowledge bases, as in SearchRequest.
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchTarget"
+          maxItems: 16
     AskResponse:
       description: At most one of `found`, `statement` and `end` is set.
       type: object
@@ -5606,6 +6012,9 @@ components:
           description: Service and method, for example granary.v1.SearchService/Search.
           type: string
           maxLength: 256
+        newestFirst:
+          description: "Lists the newest records first. Default: the oldest first."
+          type: boolean
     AuditProblem:
       description: An integrity problem in an audit log.
       type: object
@@ -5932,6 +6341,25 @@ components:
       properties:
         document:
           $ref: "#/components/schemas/Document"
+    CheckConnectorRequest:
+      type: object
+      required:
+        - parent
+        - connector
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        connector:
+          $ref: "#/components/schemas/Connector"
+          description: |-
+            A connector to try. If its name is set, the stored connector is used, with the settings and
+            patterns given here applied to it.
+    CheckConnectorResponse:
+      type: object
     CheckKnowledgeBaseRequest:
       type: object
       required:
@@ -6021,6 +6449,21 @@ components:
         embedded:
           description: Whether the chunk has been embedded.
           type: boolean
+    ChunkList:
+      description: The content of a document that is already parsed and chunked.
+      type: object
+      required:
+        - chunks
+      properties:
+        chunks:
+          description: The chunks in reading order.
+          type: array
+          items:
+            $ref: "#/components/schemas/SourceChunk"
+          minItems: 1
+        title:
+          description: At most 1 KiB in UTF-8.
+          type: string
     ChunkingConfig:
       description: Chunking settings. Sizes are in words; two CJK characters count as one word.
       type: object
@@ -6217,6 +6660,234 @@ components:
         - CONFIG_LAYER_TENANT
         - CONFIG_LAYER_KNOWLEDGE_BASE
         - CONFIG_LAYER_CALL
+    Connector:
+      description: A source that is synced into a knowledge base.
+      type: object
+      properties:
+        name:
+          description: "Format: knowledgeBases/{kb}/connectors/{connector}."
+          type: string
+          maxLength: 160
+        type:
+          description: One of the types of ListConnectorTypes. It cannot be changed.
+          type: string
+          maxLength: 64
+        settings:
+          description: The settings and secrets that the type declares. Responses omit the secrets.
+          type: object
+          additionalProperties:
+            type: string
+          maxProperties: 64
+        secretKeys:
+          description: The keys of the secrets that are stored. Output only.
+          type: array
+          items:
+            type: string
+        include:
+          description: "Glob patterns for the paths to sync, such as *.pdf or docs/**/*.md. Empty: all paths."
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
+          maxItems: 100
+        exclude:
+          description: Glob patterns for the paths to skip. They override include.
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
+          maxItems: 100
+        interval:
+          description: |-
+            Time between the starts of two scheduled runs. If unset, runs start only through RunConnector.
+
+            At least `0s`. At most `31622400s`.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+        paused:
+          description: Pauses scheduled runs.
+          type: boolean
+        requestsPerMinute:
+          description: "Maximum rate of requests to the source. 0: no limit other than the source's own."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000000
+        createTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        updateTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        nextRunTime:
+          description: When the next scheduled run starts.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        lastRun:
+          $ref: "#/components/schemas/ConnectorRun"
+          description: The latest run, which may still be in progress.
+        documentCounts:
+          description: Number of documents from this connector, by state.
+          type: object
+          additionalProperties:
+            type: string
+            format: int64
+        permissionsSyncTime:
+          description: |-
+            The permissions of all documents are at least as recent as this time. Unset if the connector
+            syncs no permissions, or has not completed a run.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+    ConnectorItemFailure:
+      description: An item that could not be synced.
+      type: object
+      properties:
+        path:
+          description: The item's path or URL.
+          type: string
+        reason:
+          description: A stable code, as in DocumentError.
+          type: string
+        message:
+          type: string
+    ConnectorRun:
+      description: One run of a connector.
+      type: object
+      properties:
+        number:
+          description: The run number, starting at 1.
+          type: string
+          format: int64
+        beginTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        endTime:
+          description: When the run ended. Unset while it is in progress.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        newCount:
+          description: Number of items added as new documents.
+          type: integer
+          format: int32
+        changedCount:
+          description: Number of items added as new versions of their documents.
+          type: integer
+          format: int32
+        unchangedCount:
+          description: Number of listed items whose content is unchanged.
+          type: integer
+          format: int32
+        movedCount:
+          description: Number of documents that were renamed or moved.
+          type: integer
+          format: int32
+        accessChangedCount:
+          description: Number of documents whose permissions changed.
+          type: integer
+          format: int32
+        deletedCount:
+          description: Number of documents deleted because their item was removed or excluded.
+          type: integer
+          format: int32
+        skippedCount:
+          description: Number of items skipped because of patterns, their file type or robots.txt.
+          type: integer
+          format: int32
+        failedCount:
+          description: Number of items that could not be synced. Their documents are kept.
+          type: integer
+          format: int32
+        failures:
+          description: The first 20 items that failed.
+          type: array
+          items:
+            $ref: "#/components/schemas/ConnectorItemFailure"
+        error:
+          $ref: "#/components/schemas/DocumentError"
+          description: Why the run did not complete.
+        notes:
+          description: Informational messages.
+          type: array
+          items:
+            type: string
+        principal:
+          description: The subject that started the run. Empty for a scheduled run.
+          type: string
+        listedCount:
+          description: |-
+            Number of items listed so far; doneCount is how many of them are finished. Both are 0 after
+            the run.
+          type: integer
+          format: int32
+        doneCount:
+          type: integer
+          format: int32
+        incremental:
+          description: The run listed only the changes since the previous run.
+          type: boolean
+    ConnectorSetting:
+      description: A setting of a connector type.
+      type: object
+      properties:
+        key:
+          description: The key in Connector.settings.
+          type: string
+        displayName:
+          type: string
+        description:
+          type: string
+        required:
+          type: boolean
+        defaultValue:
+          type: string
+        choices:
+          description: The valid values. Empty if any text is valid.
+          type: array
+          items:
+            type: string
+        secret:
+          description: The value is stored encrypted and never returned.
+          type: boolean
+        multiline:
+          description: The value may have several lines.
+          type: boolean
+    ConnectorType:
+      description: A type of source.
+      type: object
+      properties:
+        type:
+          description: The value of Connector.type, such as webdav.
+          type: string
+        displayName:
+          type: string
+        description:
+          type: string
+        settings:
+          type: array
+          items:
+            $ref: "#/components/schemas/ConnectorSetting"
+        verified:
+          description: False if the connector has been tested only against a simulation of the service.
+          type: boolean
+        syncsPermissions:
+          description: The connector can sync the permissions of its items.
+          type: boolean
     ControlRebuildRequest:
       type: object
       required:
@@ -6289,8 +6960,41 @@ components:
         secret:
           description: "The secret, to be sent as \"Authorization: Bearer ...\". It is returned only once."
           type: string
+    CreateConnectorRequest:
+      type: object
+      required:
+        - parent
+        - connectorId
+        - connector
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        connectorId:
+          description: Id of the connector.
+          type: string
+          pattern: ^[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 63
+        connector:
+          $ref: "#/components/schemas/Connector"
+        skipCheck:
+          description: Stores the connector without testing the connection.
+          type: boolean
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    CreateConnectorResponse:
+      type: object
+      properties:
+        connector:
+          $ref: "#/components/schemas/Connector"
     CreateDocumentRequest:
-      description: Exactly one of `text`, `data`, `url`, `uploadToken` and `file` is set.
+      description: Exactly one of `text`, `data`, `url`, `uploadToken`, `file` and `chunks` is set.
       type: object
       required:
         - spec
@@ -6329,6 +7033,11 @@ components:
           pattern: ^(files/)?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
           minLength: 1
           maxLength: 134
+        chunks:
+          $ref: "#/components/schemas/ChunkList"
+          description: |-
+            Chunks that you made yourself, which are indexed as they are. Up to 4 MiB; upload a larger
+            list as JSON with the media type application/vnd.granary.chunks+json.
         validateOnly:
           description: "Dry run: validates the request without changing anything."
           type: boolean
@@ -6685,6 +7394,24 @@ components:
           type: string
           minLength: 1
           maxLength: 128
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    DeleteConnectorRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: "Format: knowledgeBases/{kb}/connectors/{connector}."
+          type: string
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/connectors/[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 160
+        deleteDocuments:
+          description: Also deletes the documents that the connector synced.
+          type: boolean
         requestId:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
@@ -7054,6 +7781,9 @@ components:
         site:
           description: "The website that the document was synced from: knowledgeBases/{kb}/sites/{site}."
           type: string
+        connector:
+          description: "The connector that the document was synced by: knowledgeBases/{kb}/connectors/{connector}."
+          type: string
         batch:
           description: Id of the batch that the document was last added in.
           type: string
@@ -7061,6 +7791,12 @@ components:
           description: |-
             The file that the document was created from: files/{id}. Deleting the file deletes the
             document.
+          type: string
+        archive:
+          description: |-
+            The ZIP or tar archive that the document was extracted from:
+            knowledgeBases/{kb}/documents/{doc}. Deleting the archive deletes the document. To list the
+            members of an archive, pass the originPrefix granary-archive://{doc}/ to ListDocuments.
           type: string
         chunking:
           $ref: "#/components/schemas/ChunkingConfig"
@@ -7072,6 +7808,15 @@ components:
           description: |-
             The document's access rule; responses carry only its id. Unset if everyone who may view the
             knowledge base sees the document.
+        documentTime:
+          description: |-
+            The document's own date, used for ranking by recency. It is the first of: the date that was
+            set, a date in the display name, the file's properties, a date in the title, and a URL's
+            Last-Modified header. Unset if there is none.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     DocumentAction:
       description: |-
         The action that BatchChangeDocuments applies.
@@ -7121,6 +7866,12 @@ components:
         nameContains:
           type: string
           maxLength: 1024
+        expression:
+          description: |-
+            A filter expression, as in ListDocumentsRequest.filter.
+
+            At most 4 KiB in UTF-8.
+          type: string
         revision:
           description: |-
             If set, matches only documents that existed at this revision, such as the revision of a list
@@ -7233,6 +7984,14 @@ components:
           description: |-
             Restricts who sees the document. If unset, a new document has no rule, and an existing one
             keeps its rule. A document created from a file of the tenant cannot have one.
+        documentTime:
+          description: |-
+            The document's own date, such as when it was published or last modified at its source. If
+            unset, identical content keeps the date that was set, and changed content loses it.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     DocumentState:
       description: |-
         The processing state of a document version.
@@ -7634,6 +8393,15 @@ components:
                       - CLUSTER_SINGLE_NODE
                       - CONCURRENCY_LIMIT
                       - CONFIG_INVALID
+                      - CONNECTOR_ADDRESS_WRONG
+                      - CONNECTOR_CREDENTIALS_REJECTED
+                      - CONNECTOR_EXISTS
+                      - CONNECTOR_NOT_FOUND
+                      - CONNECTOR_SCOPE_MISSING
+                      - CONNECTOR_SETTING_INVALID
+                      - CONNECTOR_THROTTLED
+                      - CONNECTOR_TOO_LARGE
+                      - CONNECTOR_UNAVAILABLE
                       - DEADLINE_EXCEEDED
                       - DEAD_LETTER_NOT_FOUND
                       - DELIVERY_NOT_FOUND
@@ -8017,6 +8785,45 @@ components:
           description: The next part of the archive.
           type: string
           contentEncoding: base64
+    Facet:
+      description: The values of one field, with the number of documents that have each.
+      type: object
+      properties:
+        field:
+          description: The field as a filter spells it, such as metadata.team or metadata."due date".
+          type: string
+        values:
+          description: The most frequent values first, then in alphabetical order. Each item of a list counts as a value.
+          type: array
+          items:
+            $ref: "#/components/schemas/FacetValue"
+        documentCount:
+          description: Number of documents that have a value in this field.
+          type: integer
+          format: int32
+        valueCount:
+          description: Number of distinct values, including those beyond maxValues.
+          type: integer
+          format: int32
+        types:
+          description: "The types that the field has in these documents: text, number, boolean, time or list."
+          type: array
+          items:
+            type: string
+    FacetValue:
+      description: One value of a facet.
+      type: object
+      properties:
+        value:
+          description: The value as text.
+          type: string
+        count:
+          description: Number of documents that have it.
+          type: integer
+          format: int32
+        filter:
+          description: A filter that selects these documents, such as metadata.team = "search".
+          type: string
     Feedback:
       description: Relevance feedback on a search (identified by query or searchId), a document, or both.
       type: object
@@ -8507,6 +9314,22 @@ components:
           description: The cluster view. Unset on a standalone server.
         health:
           $ref: "#/components/schemas/ClusterHealth"
+    GetConnectorRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: "Format: knowledgeBases/{kb}/connectors/{connector}."
+          type: string
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/connectors/[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 160
+    GetConnectorResponse:
+      type: object
+      properties:
+        connector:
+          $ref: "#/components/schemas/Connector"
     GetDocumentRequest:
       type: object
       required:
@@ -8554,6 +9377,9 @@ components:
             At least 0.
           type: string
           format: int64
+        format:
+          $ref: "#/components/schemas/TextFormat"
+          description: "The format of the text. Default: PLAIN."
     GetDocumentTextResponse:
       type: object
       properties:
@@ -8572,6 +9398,13 @@ components:
         version:
           type: string
           format: int64
+        nextOffset:
+          description: The offset of the next part. 0 if this is the last one. Concatenated parts form the whole text.
+          type: string
+          format: int64
+        format:
+          $ref: "#/components/schemas/TextFormat"
+          description: MARKDOWN if that was requested, otherwise unset.
     GetDraftRequest:
       type: object
       required:
@@ -8995,6 +9828,7 @@ components:
           additionalProperties:
             type: string
         sourceUrl:
+          description: The URL of the document, or its link in the source of a connector.
           type: string
         typedMetadata:
           description: Typed metadata, as in Document.
@@ -9019,6 +9853,12 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Chunk"
+        documentTime:
+          description: "The document's date: the metadata value that retrieval.dateKey names, or else as in Document."
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     ImportKnowledgeBaseRequest:
       description: Exactly one of `spec` and `data` is set.
       type: object
@@ -9545,6 +10385,52 @@ components:
           description: Total number of chunks in that version.
           type: integer
           format: int32
+    ListConnectorRunsRequest:
+      type: object
+      required:
+        - parent
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{kb}/connectors/{connector}."
+          type: string
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/connectors/[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 160
+    ListConnectorRunsResponse:
+      type: object
+      properties:
+        runs:
+          type: array
+          items:
+            $ref: "#/components/schemas/ConnectorRun"
+    ListConnectorTypesRequest:
+      type: object
+    ListConnectorTypesResponse:
+      type: object
+      properties:
+        types:
+          type: array
+          items:
+            $ref: "#/components/schemas/ConnectorType"
+    ListConnectorsRequest:
+      type: object
+      required:
+        - parent
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    ListConnectorsResponse:
+      type: object
+      properties:
+        connectors:
+          description: All connectors, at most 100. The list is not paginated.
+          type: array
+          items:
+            $ref: "#/components/schemas/Connector"
     ListDeadLettersRequest:
       type: object
       properties:
@@ -9663,6 +10549,19 @@ components:
         count:
           description: Includes stateCounts in the response.
           type: boolean
+        filter:
+          description: |-
+            Returns only documents that match this filter, as in SearchRequest. It cannot use page.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        orderBy:
+          description: |-
+            Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+            optionally followed by " desc". Documents without a value come last. Cannot be combined with
+            order or after.
+          type: string
+          maxLength: 160
     ListDocumentsResponse:
       type: object
       properties:
@@ -9739,6 +10638,71 @@ components:
         nextPageToken:
           description: Token for the next page. Empty on the last page.
           type: string
+    ListFacetsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        fields:
+          description: |-
+            The fields to count by: type, language or metadata.KEY. Default: type, language and the 62
+            most frequent metadata keys, which shows what a filter can use.
+          type: array
+          items:
+            type: string
+            maxLength: 160
+          maxItems: 64
+        filter:
+          description: |-
+            Counts only documents that match this filter, as in SearchRequest. It cannot use page.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        maxValues:
+          description: "Maximum number of values per field. Default: 10."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        query:
+          description: |-
+            Counts only the documents of the 100 best hits of this search. Default: all searchable
+            documents.
+
+            At most 8 KiB in UTF-8.
+          type: string
+        valuePrefix:
+          description: Returns only values that start with this text, ignoring case.
+          type: string
+          maxLength: 256
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: Counts only documents that this user may see, as in SearchRequest.
+    ListFacetsResponse:
+      type: object
+      properties:
+        facets:
+          description: One facet per field, in the order of the request.
+          type: array
+          items:
+            $ref: "#/components/schemas/Facet"
+        documentCount:
+          description: Number of documents that were counted.
+          type: integer
+          format: int32
+        revision:
+          description: The knowledge base revision that was read.
+          type: string
+          format: int64
+        moreFields:
+          description: The request named no fields, and there are more metadata keys than the response lists.
+          type: boolean
     ListFeedbackRequest:
       type: object
       required:
@@ -10281,7 +11245,7 @@ components:
         node:
           $ref: "#/components/schemas/Node"
         activations:
-          description: The first 50 active grains, ordered by kind, tenant and id.
+          description: The first 50 active grains, ordered by kind, tenant and id. Deleted knowledge bases are omitted.
           type: array
           items:
             $ref: "#/components/schemas/Activation"
@@ -10299,12 +11263,23 @@ components:
           description: Number of documents waiting to be processed.
           type: string
           format: int64
+    MetadataList:
+      description: |-
+        A list in metadata, such as tags. Its text form is a JSON array, which may have at most 1,024
+        characters.
+      type: object
+      properties:
+        values:
+          description: At most 100 strings, numbers and booleans.
+          type: array
+          items:
+            $ref: "#/components/schemas/MetadataValue"
     MetadataValue:
       description: |-
         A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
         regardless of their UTC offset.
 
-        Exactly one of `text`, `number`, `boolean` and `time` is set.
+        Exactly one of `text`, `number`, `boolean`, `time` and `list` is set.
       type: object
       properties:
         text:
@@ -10323,6 +11298,8 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        list:
+          $ref: "#/components/schemas/MetadataList"
         decimal:
           description: |-
             The exact number in decimal notation, such as "1234567890123456789". In a request it can replace
@@ -10510,6 +11487,65 @@ components:
           description: "Network proximity: 1 for no latency, 0 for the slowest node."
           type: number
           format: double
+    PreviewConnectorRequest:
+      type: object
+      required:
+        - parent
+        - connector
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        connector:
+          $ref: "#/components/schemas/Connector"
+          description: |-
+            A connector to try. If its name is set, the stored connector is used, with the settings and
+            patterns given here applied to it.
+    PreviewConnectorResponse:
+      type: object
+      properties:
+        newCount:
+          description: Number of items that would be added as new documents.
+          type: integer
+          format: int32
+        changedCount:
+          description: Number of items with a document that would be fetched, because they changed or may have.
+          type: integer
+          format: int32
+        unchangedCount:
+          type: integer
+          format: int32
+        deletedCount:
+          description: Number of documents that would be deleted.
+          type: integer
+          format: int32
+        skippedCount:
+          description: Number of items that would be skipped, as in ConnectorRun.
+          type: integer
+          format: int32
+        needsForce:
+          description: The run would delete most of the connector's documents, so it deletes nothing without force.
+          type: boolean
+        notes:
+          type: array
+          items:
+            type: string
+        newPaths:
+          description: Up to 1,000 paths each.
+          type: array
+          items:
+            type: string
+        changedPaths:
+          type: array
+          items:
+            type: string
+        deletedPaths:
+          type: array
+          items:
+            type: string
     PreviewDraftRequest:
       type: object
       required:
@@ -11295,6 +12331,37 @@ components:
 
             At most 32 KiB in UTF-8.
           type: string
+        maxPerDocument:
+          description: "Maximum number of hits from one document. Default: 0, which means no limit."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 100
+        recencyWeight:
+          description: |-
+            Recency boost, from 0 to 1: the share of a score that decays with the document's age. Default:
+            0, which turns it off.
+          type: number
+          format: double
+          minimum: 0
+          maximum: 1
+        recencyHalfLifeDays:
+          description: "The age, in days, at which half of that share is lost. Default: 365."
+          type: integer
+          format: int32
+          minimum: 1
+          maximum: 36500
+        dateKey:
+          description: |-
+            The metadata key that holds a document's date. Documents without a date under this key use
+            Document.documentTime. Default: none.
+          type: string
+          maxLength: 64
+        preferLatest:
+          description: |-
+            Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
+            date. Default: true.
+          type: boolean
     RetryDeadLetterRequest:
       type: object
       required:
@@ -11450,6 +12517,34 @@ components:
           $ref: "#/components/schemas/Webhook"
         secret:
           type: string
+    RunConnectorRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: "Format: knowledgeBases/{kb}/connectors/{connector}."
+          type: string
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/connectors/[a-z]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 160
+        force:
+          description: Applies the run even if it deletes most of the connector's documents.
+          type: boolean
+        incremental:
+          description: |-
+            Lists only what changed, if the source can tell, as a scheduled run does. By default the run
+            lists everything. Either way it fetches only what changed.
+          type: boolean
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    RunConnectorResponse:
+      type: object
+      properties:
+        run:
+          $ref: "#/components/schemas/ConnectorRun"
     RunSiteRequest:
       type: object
       required:
@@ -11601,6 +12696,14 @@ components:
           format: double
         hasVector:
           type: boolean
+        recency:
+          description: The factor by which the document's date changed the score. Unset if dates played no part.
+          type: number
+          format: double
+        weight:
+          description: The factor from the weight of the hit's knowledge base. Unset if it is 1.
+          type: number
+          format: double
     SearchCount:
       description: The searches served in one hour or one day.
       type: object
@@ -11639,14 +12742,12 @@ components:
     SearchRequest:
       type: object
       required:
-        - knowledgeBase
         - query
       properties:
         knowledgeBase:
-          description: "Format: knowledgeBases/{id} or {id}."
+          description: "Format: knowledgeBases/{id} or {id}. Required unless knowledgeBases is set."
           type: string
-          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
-          minLength: 1
+          pattern: ^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 78
         query:
           description: |-
@@ -11720,6 +12821,26 @@ components:
           description: |-
             Searches only the documents that this user may see. Requires the permission to see all
             documents, which admins have.
+        knowledgeBases:
+          description: |-
+            Searches up to 16 knowledge bases as one, instead of knowledgeBase. Cannot be combined with
+            minRevision, asOfRevision or generation.
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchTarget"
+          maxItems: 16
+        pageSize:
+          description: |-
+            Turns on paging: the number of hits per page, which replaces retrieval.topN. Paging ends after
+            500 hits.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 100
+        pageToken:
+          description: The nextPageToken of the previous page. The query, filter and knowledge bases must not change.
+          type: string
+          maxLength: 8192
     SearchResponse:
       type: object
       properties:
@@ -11729,7 +12850,7 @@ components:
           items:
             $ref: "#/components/schemas/Hit"
         revision:
-          description: The knowledge base revision that was searched.
+          description: The knowledge base revision that was searched. 0 if the request sets knowledgeBases.
           type: string
           format: int64
         applied:
@@ -11771,6 +12892,57 @@ components:
             $ref: "#/components/schemas/Correction"
         correctedQuery:
           description: The query that was searched. Set only if there are corrections.
+          type: string
+        knowledgeBases:
+          description: |-
+            The outcome for each of the request's knowledgeBases, in the same order. The call fails only if
+            all of them fail.
+          type: array
+          items:
+            $ref: "#/components/schemas/SearchedKnowledgeBase"
+        nextPageToken:
+          description: "With pageSize only: the token for the next page. Empty on the last page."
+          type: string
+    SearchTarget:
+      description: One of several knowledge bases that are searched together.
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        weight:
+          description: "Multiplies the scores of its hits, relative to the largest weight of the request. Default: 1."
+          type: number
+          format: double
+          maximum: 100
+          exclusiveMinimum: 0
+        minRevision:
+          description: |-
+            Waits until this knowledge base has reached the revision, as SearchRequest.minRevision does.
+
+            At least 0.
+          type: string
+          format: int64
+    SearchedKnowledgeBase:
+      description: The outcome of a search in one of several knowledge bases.
+      type: object
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id}."
+          type: string
+        revision:
+          description: The revision that was searched. 0 if the search failed.
+          type: string
+          format: int64
+        errorReason:
+          description: Why the search failed, for example KNOWLEDGE_BASE_NOT_FOUND. Empty if it succeeded.
+          type: string
+        errorMessage:
           type: string
     SetAccessRuleRequest:
       type: object
@@ -12020,6 +13192,31 @@ components:
           description: Number of documents whose page moved to a new URL.
           type: integer
           format: int32
+    SourceChunk:
+      description: One chunk of a ChunkList.
+      type: object
+      required:
+        - text
+      properties:
+        text:
+          description: |-
+            The text that is searched and returned. It must not be blank.
+
+            At most 16 KiB in UTF-8.
+          type: string
+          pattern: "\\S"
+        headings:
+          description: The headings above the chunk, outermost first.
+          type: array
+          items:
+            type: string
+          maxItems: 6
+        page:
+          description: "The page that the chunk is on, from 1. 0: none."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 5000
     StateCount:
       type: object
       properties:
@@ -12044,6 +13241,50 @@ components:
           description: The next part of the backup.
           type: string
           contentEncoding: base64
+    SuggestRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        query:
+          description: What the user has typed so far. The last word may be incomplete. Case and accents are ignored.
+          type: string
+          maxLength: 256
+        limit:
+          description: "Maximum number of suggestions. Default: 8."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 50
+        filter:
+          description: |-
+            Suggests only from documents that match this filter, as in SearchRequest. It cannot use page.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: Suggests only from documents that this user may see, as in SearchRequest.
+    SuggestResponse:
+      type: object
+      properties:
+        suggestions:
+          description: |-
+            Texts that start with the query come first. Then titles precede names and headings, and short
+            texts precede long ones.
+          type: array
+          items:
+            $ref: "#/components/schemas/Suggestion"
+        revision:
+          description: The knowledge base revision that was read.
+          type: string
+          format: int64
     SuggestTestQuestionsRequest:
       type: object
       required:
@@ -12063,6 +13304,36 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/TestQuestion"
+    Suggestion:
+      description: A title, name or heading that completes what a user is typing.
+      type: object
+      properties:
+        text:
+          description: Plain text, not HTML.
+          type: string
+        kind:
+          $ref: "#/components/schemas/SuggestionKind"
+        document:
+          description: "A document that has the text: knowledgeBases/{kb}/documents/{doc}."
+          type: string
+        displayName:
+          description: The display name of that document.
+          type: string
+        chunk:
+          description: "For a heading: the ordinal of the first chunk below it."
+          type: integer
+          format: int32
+    SuggestionKind:
+      description: |-
+        Where the text of a suggestion comes from.
+
+        - `SUGGESTION_KIND_NAME`: The display name of a document.
+      type: string
+      enum:
+        - SUGGESTION_KIND_UNSPECIFIED
+        - SUGGESTION_KIND_TITLE
+        - SUGGESTION_KIND_NAME
+        - SUGGESTION_KIND_HEADING
     SuspendTenantRequest:
       type: object
       required:
@@ -12348,6 +13619,18 @@ components:
       properties:
         delivery:
           $ref: "#/components/schemas/WebhookDelivery"
+    TextFormat:
+      description: |-
+        The format of a document's extracted text.
+
+        - `TEXT_FORMAT_UNSPECIFIED`: Defaults to PLAIN.
+        - `TEXT_FORMAT_PLAIN`: The text that is indexed, and that byte offsets refer to.
+        - `TEXT_FORMAT_MARKDOWN`: GitHub Flavored Markdown with headings, lists, tables and code blocks. Offsets and sizes still count bytes of the plain text. A part ends where a chunk ends, and has at least one chunk.
+      type: string
+      enum:
+        - TEXT_FORMAT_UNSPECIFIED
+        - TEXT_FORMAT_PLAIN
+        - TEXT_FORMAT_MARKDOWN
     TokenScope:
       description: The end user of a scoped token, and the token's restrictions.
       type: object
@@ -12452,6 +13735,34 @@ components:
       properties:
         tenant:
           $ref: "#/components/schemas/Tenant"
+    UpdateConnectorRequest:
+      type: object
+      required:
+        - connector
+      properties:
+        connector:
+          $ref: "#/components/schemas/Connector"
+          description: The connector to update, identified by name.
+        updateMask:
+          description: |-
+            The fields to update: settings, include, exclude, interval, paused and requestsPerMinute.
+            Settings are merged by key, and an empty value removes one. To change an address, also send
+            all secrets again.
+          type: string
+          examples:
+            - displayName,config.retrieval.topN
+        skipCheck:
+          description: Stores new settings without testing the connection.
+          type: boolean
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    UpdateConnectorResponse:
+      type: object
+      properties:
+        connector:
+          $ref: "#/components/schemas/Connector"
     UpdateDocumentRequest:
       type: object
       required:
@@ -12463,7 +13774,8 @@ components:
           description: The document to update, identified by name. Only the fields in updateMask are applied.
         updateMask:
           description: |-
-            The fields to update: displayName, metadata, typedMetadata, expireTime, origin and access.
+            The fields to update: displayName, metadata, typedMetadata, documentTime, expireTime,
+            origin and access.
             Either metadata path replaces all metadata; if both are given, typedMetadata takes
             precedence for shared keys. A listed field that is unset is cleared.
           type: string
@@ -13060,6 +14372,9 @@ components:
           description: |-
             The token says that its groups are incomplete, so every rule that denies a group hides its
             documents from the caller.
+          type: boolean
+        answersConfigured:
+          description: The server has an LLM, so AskService.Ask can generate answers.
           type: boolean
     Workspace:
       description: A group of knowledge bases.
