@@ -241,7 +241,9 @@ class KnowledgeBase(Asking):
         self, typed: str, *, limit: int = 0, filter: str = "", as_user: str = "", as_groups: Sequence[str] = ()
     ) -> list[v1.Suggestion]:
         """Completes what a user is typing from titles, names and headings. The default ``limit`` is 8."""
-        request = v1.SuggestRequest(knowledge_base=self.id, query=typed, limit=limit, filter=filter, as_user=end_user(as_user, as_groups))
+        request = v1.SuggestRequest(
+            knowledge_base=self.id, query=typed, limit=limit, filter=filter, as_user=end_user(as_user, as_groups)
+        )
         return (self._api.search.suggest(request)).suggestions
 
     def facets(
