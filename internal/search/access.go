@@ -55,6 +55,8 @@ type mask struct {
 	mu    sync.Mutex
 	lists map[int]visibleList // by term; see [mask.visiblePostings]
 	bytes int                 // of lists
+	walks int                 // of the dictionary; see [segView.visibleTerms]
+	terms bitmap
 }
 
 // Restrict returns the view that a reader sees. Searching it gives the results of an index that holds only the

@@ -10,6 +10,8 @@ const (
 	visibleListBytes = 80 // overhead of a cache entry
 	// narrowShare: a mask that shows at most one chunk in this many scores filtered copies of the posting lists.
 	narrowShare = 16
+	// walksBeforeTerms dictionary walks cost about as much as finding the visible terms.
+	walksBeforeTerms = 100
 )
 
 // visibleList is the part of a posting list that one reader may see.
@@ -70,6 +72,35 @@ func (m *mask) filter(seg *Segment, term int) (out visibleList) {
 		out.list = append(out.list, body.out...)
 	}
 	return out
+}
+
+// visibleTerms returns the terms that occur in visible chunks, or nil if they are not known. For a reader
+// who sees few documents most words look like typos, and their corrections are among few of the terms.
+func (s *segView) visibleTerms() bitmap {
+	m, d := s.mask, &s.seg.terms
+	if m == nil || m.chunks*narrowShare > s.seg.Chunks() {
+		return nil
+	}
+	m.mu.Lock()
+	m.walks++
+	terms, build := m.terms, m.walks == walksBeforeTerms
+	m.mu.Unlock()
+	if !build {
+		return terms
+	}
+	terms = newBitmap(d.len())
+	for i := range d.len() {
+		for p := readPostings(d.list(i)); p.next(); {
+			if !m.deadChunks.has(uint32(p.chunk)) {
+				terms.set(uint32(i))
+				break
+			}
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.terms = terms
+	return terms
 }
 
 // withoutHidden removes the occurrences that must not count in a restricted view.

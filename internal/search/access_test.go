@@ -115,6 +115,24 @@ func TestARestrictedViewRanksLikeAnIndexOfTheVisibleDocuments_M1(t *testing.T) {
 	}
 }
 
+func TestANarrowReaderGetsTheCorrectionsOfItsOwnDocuments_M1(t *testing.T) {
+	c := newRestrictedCorpus(t, 1000, 16)
+	whole, cache, r := c.index(t, nil, false).View(), new(search.AccessCache), c.reader(50)
+	alone, corrected := c.index(t, &r, false).View(), 0
+	for range 200 { // the mask learns its terms on the way
+		q := search.Query{Text: strings.ReplaceAll(c.Text(4), "e", "a")}
+		got, err1 := whole.Restrict(cache, r).Correct(t.Context(), q)
+		want, err2 := alone.Correct(t.Context(), q)
+		if err1 != nil || err2 != nil || got.Text != want.Text {
+			t.Fatalf("%q: got %q, want %q (%v, %v)", q.Text, got.Text, want.Text, err1, err2)
+		}
+		corrected += len(got.Corrections)
+	}
+	if corrected < 20 {
+		t.Errorf("only %d corrections were compared", corrected)
+	}
+}
+
 func TestMasksFollowDeletionsAndDocumentsThatBecomeKnown_M1(t *testing.T) {
 	c := newRestrictedCorpus(t, 10, 16)
 	x, cache, r := c.index(t, nil, false), new(search.AccessCache), c.reader(corpusRules)
@@ -138,22 +156,19 @@ func TestMasksFollowDeletionsAndDocumentsThatBecomeKnown_M1(t *testing.T) {
 
 // BenchmarkP13_Restricted compares searches of a caller with 1,000 groups with unrestricted ones, in turns, over
 // 100,000 documents. Every query is new. "ratio" is of CPU time. "first-ratio" is that of a caller's first search,
-// which builds its mask. Recall is against a search with 10,000 candidates, in an index of only the visible documents.
+// which builds its mask.
 func BenchmarkP13_Restricted(b *testing.B) {
 	c := newRestrictedCorpus(b, 100_000, 384)
 	whole, cache := c.index(b, nil, true).View(), new(search.AccessCache)
 	for _, passes := range []int{1, 10, 200, 900} {
 		r := c.reader(passes)
 		whole.Restrict(cache, r)
-		alone := c.index(b, &r, false).View()
 		for _, mode := range []struct {
 			name string
 			mode search.Mode
 		}{{"hybrid", search.ModeHybrid}, {"vector", search.ModeVector}, {"keyword", search.ModeKeyword}} {
 			b.Run(fmt.Sprintf("visible=%g%%/%s", float64(passes)/10, mode.name), func(b *testing.B) {
 				c.compareCost(b, whole, cache, r, mode.mode)
-				b.ReportMetric(c.recall(b, whole.Restrict(cache, r), alone, mode.mode), "recall@10")
-				b.ReportMetric(c.recall(b, whole, whole, mode.mode), "open-recall@10")
 			})
 		}
 	}
@@ -188,20 +203,4 @@ func (c *restrictedCorpus) compareCost(b *testing.B, whole *search.View, cache *
 	b.ReportMetric(open/float64(b.N)/1000, "open-cpu-µs")
 	b.ReportMetric(restricted/open, "ratio")
 	b.ReportMetric(first/open, "first-ratio")
-}
-
-func (c *restrictedCorpus) recall(b *testing.B, restricted, alone *search.View, mode search.Mode) float64 {
-	found, wanted := 0, 0
-	for range 30 {
-		q := c.query(mode)
-		exact := q
-		exact.Candidates = search.MaxCandidates // a hundred times the default
-		got := rankingOf(b, restricted, q)
-		for _, hit := range rankingOf(b, alone, exact) {
-			wanted++
-			id := strings.Fields(hit)[0] + " " // fused scores depend on the number of candidates
-			found += countIf(slices.ContainsFunc(got, func(h string) bool { return strings.HasPrefix(h, id) }))
-		}
-	}
-	return float64(found) / float64(max(wanted, 1))
 }

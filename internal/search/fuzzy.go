@@ -88,7 +88,8 @@ func hasWrongKey(typed, word string) bool {
 
 // near yields the indexes of the terms that consist of mark and a word within some edits of word.
 // It treats the sorted terms as a trie, and skips all terms with a prefix that is too distant.
-func (d *termDict) near(mark, word string, edits int, anyInitial bool) iter.Seq[int] {
+// It also skips the terms that are not in among, unless that is nil.
+func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bitmap) iter.Seq[int] {
 	prefix := mark
 	if _, size := utf8.DecodeRuneInString(word); !anyInitial {
 		prefix += word[:size]
@@ -96,6 +97,12 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool) iter.Seq[
 	return func(yield func(int) bool) {
 		t := newEditTable(word)
 		for i, end := d.search(prefix), d.search(prefix+"\xff"); i < end; {
+			if among != nil {
+				next, ok := among.next(uint32(i))
+				if i = int(next); !ok || i >= end {
+					return
+				}
+			}
 			term, distant := d.term(i), false
 			at, n := len(mark), 0
 			for ; at < len(term) && !distant; n++ {

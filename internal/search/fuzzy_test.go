@@ -43,7 +43,7 @@ func TestTheDictionaryWalkFindsEveryNearWord_K3(t *testing.T) {
 				want = append(want, at)
 			}
 		}
-		if got := slices.Collect(s.terms.near(string(markSpelling), typed, edits, anyInitial)); !slices.Equal(got, want) {
+		if got := slices.Collect(s.terms.near(string(markSpelling), typed, edits, anyInitial, nil)); !slices.Equal(got, want) {
 			t.Fatalf("%s within %d: terms %v, want %v", typed, edits, got, want)
 		}
 	}

@@ -181,7 +181,7 @@ func (r *searchRun) closestWord(t *wordTerm) string {
 func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (found []string) {
 	for i := range r.view.segs {
 		d := &r.view.segs[i].seg.terms
-		for at := range d.near(string(markSpelling), word, edits, anyInitial) {
+		for at := range d.near(string(markSpelling), word, edits, anyInitial, r.view.segs[i].visibleTerms()) {
 			if term := d.term(at)[1:]; utf8.RuneCount(term) >= oneTypoLetters-1 && r.isSpellingVisible(i, d.list(at)) {
 				found = append(found, string(term))
 			}
@@ -201,8 +201,10 @@ func (r *searchRun) inflectionsNear(word string) (found []string) {
 		}
 		for i := range r.view.segs {
 			d := &r.view.segs[i].seg.terms
-			for at := range d.near("", stem, 1, false) {
-				found = r.appendInflections(found, i, string(d.term(at)), s, word)
+			for at := range d.near("", stem, 1, false, r.view.segs[i].visibleTerms()) {
+				if r.isVisible(i, d.list(at)) {
+					found = r.appendInflections(found, i, string(d.term(at)), s, word)
+				}
 			}
 		}
 	}

@@ -142,7 +142,8 @@ func (b *permissionsBench) recall(ctx context.Context, user *engineServer, share
 	find := func(question string, candidates *int32) (texts []string, err error) {
 		var out granaryv1.SearchResponse
 		err = user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: question,
-			Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10)), Diversity: new(0.0), Candidates: candidates}}, &out)
+			Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10)), Diversity: new(0.0), Candidates: candidates,
+				TypoTolerance: new(mode != byVectors)}}, &out) // the exact scan has the query as typed
 		for _, hit := range out.GetHits() {
 			texts = append(texts, hit.GetText())
 		}
