@@ -153,7 +153,8 @@ linters:
           deny:
             - {pkg: granary.dev/granary/actors, desc: "plain packages know no actor"}
         connector:
-          files: ["**/internal/connector/**", "!**/connectortest/*.go", "!$test"]
+          # website declares the settings of the crawler in internal/pipeline/site.
+          files: ["**/internal/connector/**", "!**/connectortest/*.go", "!**/website/*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/internal/connector, granary.dev/granary/client/sources]
           deny:

@@ -52,7 +52,7 @@ func monthAndDayAfter(s string) (month, day int) {
 		return 3*numberOf(leadingRun(q[1:], isASCIIDigit)) - 2, 1
 	}
 	next := func() int {
-		if len(s) < 3 || !strings.Contains("-_./", s[:1]) || len(leadingRun(s[1:], isASCIIDigit)) != 2 {
+		if len(s) < 3 || !strings.ContainsAny(s[:1], "-_./") || len(leadingRun(s[1:], isASCIIDigit)) != 2 {
 			return 0
 		}
 		n := numberOf(s[1:3])

@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// RowHeads, as the number of rows of a header, says that the file marks the first
+// RowHeads is the number of header rows that says that the file marks the first
 // cell of each row as its name, and no row as a header.
 const RowHeads = -1
 

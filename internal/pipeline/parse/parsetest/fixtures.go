@@ -23,7 +23,7 @@ func InCharset(t testing.TB, charset, text string) []byte {
 }
 
 // Entry is a file of a test archive.
-type Entry struct{ Name, Data string }
+type Entry = struct{ Name, Data string }
 
 // MakeZip packs entries into a zip file.
 func MakeZip(t testing.TB, entries ...Entry) []byte {
@@ -159,7 +159,7 @@ type PDFBuilder struct {
 // Object appends an object.
 func (p *PDFBuilder) Object(body string) {
 	p.Offsets = append(p.Offsets, p.Len())
-	fmt.Fprintf(p, "%d 0 obj\n%s\nendobj\n", len(p.Offsets), body)
+	fmt.Fprintf(&p.Buffer, "%d 0 obj\n%s\nendobj\n", len(p.Offsets), body)
 }
 
 // Stream appends a stream object.
@@ -170,11 +170,11 @@ func (p *PDFBuilder) Stream(data string) {
 // Finish appends the cross-reference table and returns the file.
 func (p *PDFBuilder) Finish(trailer string) []byte {
 	xref := p.Len()
-	fmt.Fprintf(p, "xref\n0 %d\n0000000000 65535 f \n", len(p.Offsets)+1)
+	fmt.Fprintf(&p.Buffer, "xref\n0 %d\n0000000000 65535 f \n", len(p.Offsets)+1)
 	for _, o := range p.Offsets {
-		fmt.Fprintf(p, "%010d 00000 n \n", o)
+		fmt.Fprintf(&p.Buffer, "%010d 00000 n \n", o)
 	}
-	fmt.Fprintf(p, "trailer\n<< /Size %d /Root 1 0 R %s >>\nstartxref\n%d\n%%%%EOF\n", len(p.Offsets)+1, trailer, xref)
+	fmt.Fprintf(&p.Buffer, "trailer\n<< /Size %d /Root 1 0 R %s >>\nstartxref\n%d\n%%%%EOF\n", len(p.Offsets)+1, trailer, xref)
 	return p.Bytes()
 }
 
