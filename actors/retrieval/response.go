@@ -3,8 +3,6 @@ package retrieval
 import (
 	"cmp"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
@@ -26,7 +24,6 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 // it must not be modified.
 type appliedConfig struct {
 	config                       kb.Effective
-	brief                        bool
 	configVersion, tenantVersion int64
 	proto                        *granaryv1.EffectiveConfig
 }
@@ -34,32 +31,17 @@ type appliedConfig struct {
 // appliedConfig returns the effective configuration for the response. It usually equals that of the
 // previous search.
 func (q *Query) appliedConfig() *granaryv1.EffectiveConfig {
-	a, config, brief := q.index.applied.Load(), q.config, q.log != nil && !q.request.GetExplain()
-	if brief {
+	a, config := q.index.applied.Load(), q.config
+	if q.log != nil && !q.request.GetExplain() {
 		config.Synonyms = "" // they may be longer than the hits
 	}
-	if a == nil || a.config != config || a.brief != brief || a.configVersion != q.configVersion || a.tenantVersion != q.tenantVersion {
-		a = &appliedConfig{config: config, brief: brief, configVersion: q.configVersion, tenantVersion: q.tenantVersion,
+	if a == nil || a.config != config || a.configVersion != q.configVersion || a.tenantVersion != q.tenantVersion {
+		a = &appliedConfig{config: config, configVersion: q.configVersion, tenantVersion: q.tenantVersion,
 			proto: wire.EffectiveProto(config, q.configVersion, q.tenantVersion)}
 		if config.Synonyms == "" {
 			a.proto.Config.Retrieval.Synonyms = nil
 		}
-		if brief {
-			omitRareDefaults(a.proto)
-		}
 		q.index.applied.Store(a)
 	}
 	return a.proto
-}
-
-// omitRareDefaults removes the settings that few searches use unless they are set, because every response
-// would pay for encoding them.
-func omitRareDefaults(e *granaryv1.EffectiveConfig) {
-	settings := e.GetConfig().GetRetrieval().ProtoReflect()
-	for _, name := range [...]protoreflect.Name{"max_per_document", "recency_weight", "recency_half_life_days", "date_key", "prefer_latest"} {
-		if path := "retrieval." + string(name); e.GetSources()[path] == granaryv1.ConfigLayer_CONFIG_LAYER_BUILT_IN {
-			delete(e.Sources, path)
-			settings.Clear(settings.Descriptor().Fields().ByName(name))
-		}
-	}
 }
