@@ -136,9 +136,11 @@ func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
 			return c.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{
 				ReadEvents: &nodev1.ReadEvents{AfterRevision: head, Wait: durationpb.New(20 * time.Second)}}})
 		}
-		within := make([]<-chan answer, 1024)
+		within := make([]<-chan answer, 16_384)
 		for i := range within {
-			within[i] = watch()
+			if within[i] = watch(); i%256 == 0 { // before the mailbox is full
+				synctest.Wait()
+			}
 		}
 		synctest.Wait()
 		beyond := now(watch())

@@ -95,6 +95,7 @@ var patternRules = map[string]string{
 	`erasureReceipts/[0-9a-f]{32}`: "must have the form erasureReceipts/{id}, where the id is 32 lower-case hexadecimal digits",
 	`[0-9a-f]{64}`:                 "must be a SHA-256 hash of 64 lower-case hexadecimal digits",
 	`[a-z]{2,3}`:                   "must be a language code of 2 or 3 lower-case letters, such as en",
+	`\S`:                           "must not be blank",
 	`\P{Cc}*`:                      "must not contain control characters",
 	`[A-Za-z0-9][A-Za-z0-9._:/-]*`: "must contain only letters, digits, dots, underscores, colons, slashes and hyphens, and start with a letter or digit",
 

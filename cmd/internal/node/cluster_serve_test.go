@@ -119,6 +119,10 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	if int(explained.GetHitCount()) != len(ranked.GetHits()) || explained.GetExplain() == nil {
 		t.Errorf("explained %v", explained)
 	}
+	_, err = s.Search.Suggest(ctx, &granaryv1.SuggestRequest{KnowledgeBase: kb, Query: "ke"})
+	must("suggest", err)
+	_, err = s.Search.ListFacets(ctx, &granaryv1.ListFacetsRequest{KnowledgeBase: kb})
+	must("list facets", err)
 	_, err = s.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: kb, Feedback: &granaryv1.Feedback{Query: "rotate the signing key", Rating: 4}})
 	must("give feedback", err)
 	everyQualityMethod(t, s, kb)

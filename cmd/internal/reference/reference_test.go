@@ -83,7 +83,7 @@ func TestTheDescriptionIsWhole_J2(t *testing.T) {
 		t.Errorf("only %d methods", methods)
 	}
 	search := d.Components.Schemas["SearchRequest"]
-	if !slices.Equal(search.Required, []string{"knowledgeBase", "query"}) || search.Properties["neighbours"]["maximum"] != 5.0 ||
+	if !slices.Equal(search.Required, []string{"query"}) || search.Properties["neighbours"]["maximum"] != 5.0 ||
 		search.Properties["language"]["pattern"] != "^([a-z]{2,3})?$" || !strings.Contains(search.Properties["query"]["description"].(string), "8 KiB") {
 		t.Errorf("a search is described as %v", search)
 	}
