@@ -10,7 +10,7 @@ const (
 	visibleListBytes = 80 // overhead of a cache entry
 	// narrowShare: a mask that shows at most one chunk in this many scores filtered copies of the posting lists.
 	narrowShare = 16
-	// walksBeforeTerms dictionary walks cost about as much as finding the visible terms.
+	// walksBeforeTerms delays finding the visible terms, which scans the posting lists, until a reader has searched often.
 	walksBeforeTerms = 100
 )
 

@@ -76,7 +76,7 @@ func (t *TableText) decide(lim Limits) error {
 		t.endHeader()
 	}
 	switch {
-	case t.header != nil && !h.anew:
+	case t.header != nil && !h.startsTable:
 		h.To = h.From // the table goes on
 	case h.keyed:
 		t.keyed = true

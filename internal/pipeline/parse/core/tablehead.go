@@ -21,12 +21,12 @@ const neverName = -6
 
 // tableHead is what the first rows of a table say of it.
 type tableHead struct {
-	From, To int  // the rows that name the columns, if any; those before them are titles
-	width    int  // most cells with text in a row
-	Doubtful bool // nothing speaks against that header, and little for it
-	anew     bool // so much speaks for it that it ends a table above
-	stacked  bool // each name is written over two rows
-	keyed    bool // no header: each row is a key and its value
+	From, To    int  // the rows that name the columns, if any; those before them are titles
+	width       int  // most cells with text in a row
+	Doubtful    bool // nothing speaks against that header, and little for it
+	startsTable bool // the header is certain enough to end the table above it
+	stacked     bool // each name is written over two rows
+	keyed       bool // no header: each row is a key and its value
 }
 
 // FindHeader looks at rows, none of which is empty.
@@ -47,7 +47,7 @@ func FindHeader(all [][]string) tableHead {
 	best := -1
 	for i := 0; i+1 < len(rows) && i < TitleRows; i++ {
 		if i+2 < len(rows) && isDoubleHeader(rows[i], rows[i+1], rows[i+2]) {
-			return tableHead{From: i, To: i + 2, width: h.width, anew: true}
+			return tableHead{From: i, To: i + 2, width: h.width, startsTable: true}
 		}
 		if Filled(rows[i]) <= 1 {
 			continue
@@ -55,7 +55,7 @@ func FindHeader(all [][]string) tableHead {
 		// Below rows that may be values themselves it takes good reasons.
 		if score, plain := headScore(rows[i], rows[i+1:]); score > best && (score >= sureScore || i == titles && namesAll(rows[i])) {
 			best = score
-			h.From, h.To, h.Doubtful, h.anew = i, i+1, score < sureScore, plain
+			h.From, h.To, h.Doubtful, h.startsTable = i, i+1, score < sureScore, plain
 		}
 		if Filled(rows[i]) >= min(h.width, HeadColumns) || best >= sureScore && Filled(rows[i])*3 > h.width*2 {
 			break

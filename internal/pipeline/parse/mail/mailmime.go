@@ -165,7 +165,7 @@ func (p mimePart) content() (data []byte, whole bool) {
 	return p.body, true
 }
 
-// decodeMailBase64 skips stray characters, and begins anew after padding. Text below the encoded
+// decodeMailBase64 skips stray characters, and restarts after padding. Text below the encoded
 // lines, as lists append it, is kept; a body that is not encoded at all stays as it is.
 func decodeMailBase64(body []byte) (data []byte, whole bool) {
 	data, whole = make([]byte, 0, len(body)*3/4), true

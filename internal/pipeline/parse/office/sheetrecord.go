@@ -80,7 +80,7 @@ func appendUnits(units []uint16, data []byte) []uint16 {
 }
 
 // chars reads n characters of BIFF8, which have one byte or two. Each record that
-// continues them says anew which.
+// continues them says again which.
 func (r *sheetRecord) chars(n int, wide bool) string {
 	var units []uint16
 	for len(units) < n {

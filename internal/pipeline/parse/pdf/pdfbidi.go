@@ -15,7 +15,7 @@ import (
 )
 
 // A PDF tells where letters stand and not in which order they are read, and pdfium turns only
-// single words round. So lines with Hebrew or Arabic are made anew from the places.
+// single words round. So lines with Hebrew or Arabic are rebuilt from the positions.
 
 // pdfGlyph is a letter with its marks, a ligature, or a space.
 type pdfGlyph struct {

@@ -91,7 +91,7 @@ func TestScannedPagesOfAPDFAreRecognisedAsLongAsThereIsTime_K4(t *testing.T) {
 	}
 	away := &pipeline.Error{Reason: "OCR_UNAVAILABLE", Retryable: true}
 	if _, err := withOCR(t, scan, func(core.Picture) ([]core.Recognized, error) { return nil, away }); pipeline.ReasonOf(err) != away.Reason {
-		t.Errorf("while the service is away: %v", err)
+		t.Errorf("while the service is unavailable: %v", err)
 	}
 }
 
