@@ -30,7 +30,7 @@ type snapshotState struct {
 	saving     *saveJob      // nil unless a save is in progress
 	needsPurge bool          // the index may hold terms of erased documents, which no snapshot may contain
 	timer      *time.Timer   // next checkpoint check; nil: none is scheduled
-	lastEnd    time.Time     // when the last save ended
+	lastEnd    time.Time     // when the last save ended; before any, when a checkpoint was first scheduled
 	lastFailed bool          // the last save failed
 	lastTook   time.Duration // write time of the last successful save
 }
@@ -159,8 +159,8 @@ func (m *Manager) SaveForDrain(leave func()) {
 	}
 }
 
-// scheduleCheckpoint arranges for a large index to be saved: when changes pause, when it has about doubled,
-// and otherwise every checkpointInterval.
+// scheduleCheckpoint arranges for a large index to be saved: when changes pause, and otherwise every
+// checkpointInterval. Each replaced snapshot costs its size again in the write-ahead log and in dead rows.
 func (m *Manager) scheduleCheckpoint() {
 	state, ix := &m.snapshots, m.serving
 	if state.timer != nil || ix == nil || !ix.ready || m.core.Draining() {
@@ -170,6 +170,9 @@ func (m *Manager) scheduleCheckpoint() {
 	if ix.unsavedChunks() < large && (!state.needsPurge || ix.engine.View().Chunks() < large) {
 		return
 	}
+	if state.lastEnd.IsZero() && !state.needsPurge { // after an erasure there is no snapshot to fall back on
+		state.lastEnd = time.Now()
+	}
 	changes := ix.changes
 	state.timer = time.AfterFunc(checkpointDelay, func() {
 		m.host.Post(func() {
@@ -178,7 +181,7 @@ func (m *Manager) scheduleCheckpoint() {
 				return
 			}
 			paused := ix.changes == changes && !m.host.Ingesting()
-			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed && (paused || ix.changes >= len(ix.loaded))
+			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed && paused
 			if m.Saving() || m.host.Erasing() || !worthwhile && time.Since(state.lastEnd) < checkpointInterval {
 				m.scheduleCheckpoint()
 				return
