@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
@@ -192,7 +191,7 @@ func (r *rebuilder) startBuilds() (waiting int) {
 		}
 		b.dequeue(id)
 		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue != &b.next,
-			ReplacesInterim: queue == &b.interim, NewAttempt: uuid.NewString(), Cancel: cancel}
+			ReplacesInterim: queue == &b.interim, NewAttempt: newAttemptID(r.scope()), Cancel: cancel}
 		if !run.Serving {
 			run.Rechunked = b.rechunked[id]
 		}

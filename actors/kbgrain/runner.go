@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
@@ -169,7 +168,7 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 
 // start commits the start of a run before it spawns the child, so that a run which crashes the process is counted.
 func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
-	events, err := r.kb.Start(d.ID, uuid.NewString())
+	events, err := r.kb.Start(d.ID, newAttemptID(r.scope()))
 	if err != nil {
 		c.permit.Release()
 		return

@@ -30,14 +30,13 @@ type sealedTable struct {
 const (
 	longChunks = `(SELECT c.row, a.tenant, a.uid, a.attempt, c.gen, c.ordinal, c.text
 		FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number)`
-	// Hashes of what is sealed are always bytes.
 	longVectors = `(SELECT v.row, s.tenant, s.uid, v.hash, m.name AS model, v.space, v.data
 		FROM scopes s CROSS JOIN vectors v ON v.scope = s.number CROSS JOIN models m ON m.number = v.model)`
 )
 
 // asText gives columns as the texts that rows are named by.
 func asText(columns []string) string {
-	return strings.ReplaceAll(strings.Join(columns, ", "), "hash", "lower(hex(hash))")
+	return strings.ReplaceAll(strings.Join(columns, ", "), "hash", "iif(typeof(hash) = 'blob', lower(hex(hash)), hash)")
 }
 
 var sealedTables = map[string]sealedTable{
@@ -52,7 +51,7 @@ var sealedTables = map[string]sealedTable{
 		data: "CAST(text AS BLOB)", put: "text = CAST(?2 AS TEXT)",
 		long: longChunks, seek: " AND (uid, attempt) >= (?4, ?5)"},
 	journal.SealedVectors: {key: []string{"uid", "hash", "model"}, at: []string{"uid", "model", "hash", "space"}, data: "data", put: "data = ?2",
-		long: longVectors, seek: " AND uid >= ?4 AND hash >= iif(uid = ?4, unhex(?5), x'')"},
+		long: longVectors, seek: " AND uid >= ?4 AND hash >= iif(uid = ?4, " + shortHashSQL("?5") + ", '')"},
 	journal.SealedShelf: {key: []string{"key"}, at: []string{"key"}, data: "value", put: "value = ?2"},
 	journal.SealedFiles: {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
 }
@@ -68,7 +67,7 @@ func (t sealedTable) params(n int) string {
 		if numbers[name] {
 			p = "CAST(" + p + " AS INTEGER)"
 		} else if name == "hash" {
-			p = "unhex(" + p + ")"
+			p = shortHashSQL(p)
 		}
 		out = append(out, p)
 	}

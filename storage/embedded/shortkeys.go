@@ -19,9 +19,12 @@ const (
 	// chunksOfVector are the chunks c that have the vectors v. The index has the start of a hash.
 	chunksOfVector = `SELECT 1 FROM chunks c INDEXED BY chunks_hash
 		WHERE c.scope = v.scope AND substr(c.hash, 1, 6) = substr(v.hash, 1, 6) AND c.hash = v.hash`
-	// jsonHash is shortHash of j.value.
-	jsonHash = `iif(length(j.value) = 64 AND lower(j.value) = j.value, coalesce(unhex(j.value), j.value), j.value)`
 )
+
+// shortHashSQL is shortHash of an SQL expression.
+func shortHashSQL(hash string) string {
+	return strings.ReplaceAll(`iif(length(#) = 64 AND lower(#) = #, coalesce(unhex(#), #), #)`, "#", hash)
+}
 
 // scopeNumber gives the number of a scope, a new one if it has none.
 func scopeNumber(t *txn, sc journal.Scope) (int64, error) {

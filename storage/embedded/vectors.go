@@ -90,7 +90,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	}
 	err = s.read.few(ctx, `
 		SELECT j.value, v.space, v.data FROM json_each(?3) j
-		CROSS JOIN vectors v ON v.scope = `+theScope+` AND v.hash = `+jsonHash+` AND v.model = `+theModel,
+		CROSS JOIN vectors v ON v.scope = `+theScope+` AND v.hash = `+shortHashSQL("j.value")+` AND v.model = `+theModel,
 		[]any{sc.Tenant, sc.UID, string(list), model}, func(rows *sql.Rows) error {
 			var v journal.Vectors
 			var data sql.RawBytes

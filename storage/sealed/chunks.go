@@ -10,15 +10,14 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 )
 
-// storedHash is what the store keeps in place of a chunk's hash.
-func (k *keys) storedHash(hash string) string { return k.hash("chunk", hash) }
-
 func chunkPlace(s journal.Scope, attempt string, ordinal int) []byte {
 	return place("chunk", s.Tenant, s.UID, attempt, number(int64(ordinal)))
 }
 
 // PutChunks implements journal.ChunkStore.
 func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
+	sc := a.Scope
+	a.Scope = storedScope(sc)
 	if len(chunks) == 0 || a.Tenant == "" {
 		return s.Inner.PutChunks(ctx, f, a, chunks)
 	}
@@ -32,7 +31,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 		if err != nil {
 			return err
 		}
-		c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(c.Hash)
+		c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(sc, c.Hash)
 		out[i] = c
 	}
 	return s.Inner.PutChunks(ctx, f, a, out)
@@ -121,6 +120,7 @@ func (s *Store) openChunk(ctx context.Context, sc journal.Scope, attempt string,
 
 // Chunks implements journal.ChunkStore.
 func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error) {
+	sc = storedScope(sc)
 	list, err := s.Inner.Chunks(ctx, sc, attempt, after, limit)
 	if err != nil {
 		return nil, err
@@ -136,6 +136,7 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 // ChunksByRef implements journal.ChunkStore.
 func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journal.ChunkRef,
 ) (map[journal.ChunkRef]journal.Chunk, error) {
+	sc = storedScope(sc)
 	found, err := s.Inner.ChunksByRef(ctx, sc, refs)
 	if err != nil {
 		return nil, err
@@ -155,8 +156,9 @@ func vectorPlace(sc journal.Scope, model, stored string, space uint8) []byte {
 
 // PutVectors implements journal.ChunkStore.
 func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scope, model string, v []journal.Vectors) error {
+	at := storedScope(sc)
 	if len(v) == 0 || sc.Tenant == "" {
-		return s.Inner.PutVectors(ctx, f, sc, model, v)
+		return s.Inner.PutVectors(ctx, f, at, model, v)
 	}
 	k, err := s.keysOf(ctx, sc.Tenant)
 	if err != nil {
@@ -175,19 +177,20 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 		if err != nil {
 			return fmt.Errorf("vectors of chunk %s: %w", v[i].Hash, err)
 		}
-		out[i] = journal.Vectors{Hash: k.storedHash(v[i].Hash), Space: v[i].Space}
-		if out[i].Sealed, err = s.seal(k, plain, false, vectorPlace(sc, model, out[i].Hash, v[i].Space)); err != nil {
+		out[i] = journal.Vectors{Hash: k.storedHash(sc, v[i].Hash), Space: v[i].Space}
+		if out[i].Sealed, err = s.seal(k, plain, false, vectorPlace(at, model, out[i].Hash, v[i].Space)); err != nil {
 			return err
 		}
 	}
-	return s.Inner.PutVectors(ctx, f, sc, model, out)
+	return s.Inner.PutVectors(ctx, f, at, model, out)
 }
 
 // VectorsByHash implements journal.ChunkStore.
 func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model string, hashes []string,
 ) (map[string]journal.Vectors, error) {
+	at := storedScope(sc)
 	if len(hashes) == 0 || sc.Tenant == "" {
-		return s.Inner.VectorsByHash(ctx, sc, model, hashes)
+		return s.Inner.VectorsByHash(ctx, at, model, hashes)
 	}
 	k, err := s.ring.of(ctx, sc.Tenant)
 	if isNoKeys(err) { // nothing can have been stored
@@ -198,9 +201,9 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	}
 	stored := make([]string, len(hashes))
 	for i, h := range hashes {
-		stored[i] = k.storedHash(h)
+		stored[i] = k.storedHash(sc, h)
 	}
-	found, err := s.Inner.VectorsByHash(ctx, sc, model, stored)
+	found, err := s.Inner.VectorsByHash(ctx, at, model, stored)
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +213,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 		if !ok {
 			continue
 		}
-		if err := s.openVectors(ctx, sc, model, &v); err != nil {
+		if err := s.openVectors(ctx, at, model, &v); err != nil {
 			return nil, err
 		}
 		v.Hash = hashes[i]

@@ -81,6 +81,43 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 	})
 }
 
+// O3: both kinds of scope have the same behavior, and the rows of a UUID of version 4 keep their released keys.
+func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
+	onEach(t, func(t *testing.T, w *world) {
+		ctx, s := t.Context(), w.open(t)
+		f := acquire(t, s, grain("acme", "kb"))
+		chunks, vectors := passages(0, 2)
+		for uid, want := range map[string][2]int{"0198c3f0-7e5a-4bd4-9a21-0f2d7c8e1a44": {36, 64}, shortKeysUID: {11, 15}} {
+			sc := journal.Scope{Tenant: "acme", UID: uid}
+			a, b := journal.Attempt{Scope: sc, Document: "d", ID: "a"}, journal.Attempt{Scope: sc, Document: "e", ID: "b"}
+			check(t, s.PutChunks(ctx, f, a, chunks[:1]), s.PutChunks(ctx, f, b, chunks[1:]), s.PutVectors(ctx, f, sc, "m", vectors), s.PutVectors(ctx, f, sc, "other", vectors))
+			rows, err := s.Inner.SealedRows(ctx, "acme", journal.SealedVectors, []byte{}, nil, 1)
+			check(t, err)
+			if got := [2]int{len(rows[0].At[0]), len(rows[0].At[2])}; got != want {
+				t.Errorf("%s: uid and hash have %v characters, want %v", uid, got, want)
+			}
+			listed, err1 := s.Chunks(ctx, sc, "a", -1, 10)
+			byRef, err2 := s.ChunksByRef(ctx, sc, []journal.ChunkRef{{Attempt: "a"}})
+			found, err3 := s.VectorsByHash(ctx, sc, "m", []string{chunks[0].Hash})
+			attempts, err4 := s.AttemptsOf(ctx, sc)
+			check(t, err1, err2, err3, err4)
+			got := []any{listed, byRef[journal.ChunkRef{Attempt: "a"}], found[chunks[0].Hash], attempts}
+			if !reflect.DeepEqual(got, []any{chunks[:1], chunks[0], vectors[0], []journal.Attempt{a, b}}) {
+				t.Errorf("%s: what is read is not what was written", uid)
+			}
+			_, embedded, err1 := s.CountChunks(ctx, sc, "a", "m")
+			ofModel, err2 := s.DeleteVectors(ctx, f, sc, "other")
+			_, unshared, err3 := s.CountAttempts(ctx, sc, []string{"a"})
+			ofAttempt, err4 := s.DeleteAttempts(ctx, sc, []string{"a"})
+			lastChunks, lastVectors, err5 := s.DeleteScope(ctx, sc)
+			check(t, err1, err2, err3, err4, err5)
+			if got := [...]int{embedded, ofModel, unshared, ofAttempt, lastChunks, lastVectors}; got != [...]int{1, 2, 1, 1, 1, 1} {
+				t.Errorf("%s: counted and deleted %v", uid, got)
+			}
+		}
+	})
+}
+
 func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
 	const block = 64 << 10
 	s := onFolder(t).open(t)

@@ -45,7 +45,7 @@ func underKey(t *testing.T, dump []byte, key string) int {
 func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 	onEach(t, func(t *testing.T, w *world) {
 		s := w.over(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
-		p, q, other := plant(t, s, "acme", "handbook"), plant(t, s, "acme", "second"), plant(t, s, "other", "k")
+		p, q, other := plant(t, s, "acme", "handbook"), plant(t, s, "acme", shortKeysUID), plant(t, s, "other", "k")
 		first, err := s.Keys(t.Context(), "acme")
 		check(t, err)
 		_, err = s.Rotate(t.Context(), "acme")

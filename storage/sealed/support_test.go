@@ -50,6 +50,9 @@ func (w *world) exec(t testing.TB, query string) {
 	check(t, db.Close())
 }
 
+// shortKeysUID is a knowledge base of format 3.
+const shortKeysUID = "0198c3f0-7e5a-7bd4-9a21-0f2d7c8e1a44"
+
 func grain(tenant, id string) journal.Identity {
 	return journal.Identity{Kind: "kb", Tenant: tenant, ID: id}
 }
@@ -86,6 +89,9 @@ func plant(t testing.TB, s *sealed.Store, tenant, kb string) *planted {
 	t.Helper()
 	ctx := t.Context()
 	p := &planted{f: acquire(t, s, grain(tenant, kb)), scope: journal.Scope{Tenant: tenant, UID: "uid-" + kb}, secrets: map[string][]byte{}}
+	if kb == shortKeysUID {
+		p.scope.UID = kb
+	}
 	say := func(what string) []byte {
 		p.secrets[what] = secretOf(tenant, what)
 		return p.secrets[what]

@@ -49,7 +49,7 @@ type Attempt struct {
 	Scope
 	Document string
 	Version  int64
-	ID       string // UUID of the attempt
+	ID       string // unique within the scope
 }
 
 // Chunk is a stored chunk.

@@ -1,0 +1,17 @@
+package kbgrain
+
+import (
+	"testing"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+func TestA4_ShortKeysWaitForFormat3(t *testing.T) {
+	for format, attemptLen := range map[int]int{kb.FormatFirst: 36, kb.FormatSecond: 36, kb.FormatThird: 11} {
+		sc := journal.Scope{UID: NewUID(format)}
+		if attempt := newAttemptID(sc); sc.HasShortKeys() != (format == kb.FormatThird) || len(attempt) != attemptLen {
+			t.Errorf("format %d: uid %s, attempt %s", format, sc.UID, attempt)
+		}
+	}
+}
