@@ -222,9 +222,10 @@ type HealthProblem struct {
 
 // Stable reasons of advice, part of the API, beside those that the store gives.
 const (
-	AdvicePoolWaits     = "POOL_WAITS"
-	AdviceConnections   = "CONNECTIONS_SHORT"
-	AdviceRerankingIdle = "RERANKING_IDLE"
+	AdvicePoolWaits      = "POOL_WAITS"
+	AdviceConnections    = "CONNECTIONS_SHORT"
+	AdviceAuditUnbounded = "AUDIT_UNBOUNDED"
+	AdviceRerankingIdle  = "RERANKING_IDLE"
 )
 
 // ClusterAdvice is something that an operator can do.

@@ -86,6 +86,9 @@ func (s trails) list(ctx context.Context, tenant string, f *v1.AuditFilter, size
 		q.After = journal.AccessPosition{Time: time.UnixMicro(p.T), Stream: p.S, Seq: p.N}
 	}
 	rows, err := t.Accesses(ctx, q)
+	if errors.Is(err, journal.ErrChain) {
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAuditBroken, "Audit records in this time range were modified and cannot be read. Run granary audit verify.")
+	}
 	if err != nil {
 		return nil, err
 	}

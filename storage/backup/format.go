@@ -21,7 +21,7 @@ import (
 func Tables() []string {
 	return []string{
 		"tenant_keys", "owner", "events", "snapshots", "idempotency", "wakeups", "counters", "dead_letters",
-		"files", "file_uses", "receipts", "shelf", "accesses", "audit_streams", "audit_checkpoints",
+		"files", "file_uses", "receipts", "shelf", "accesses", "access_blocks", "audit_streams", "audit_checkpoints",
 		"usage_days", "usage_users", "usage_ended", "usage_lives",
 		"attempts", "chunks", "vectors", "blobs", "blob_parts", "indexes", "index_parts",
 	}

@@ -93,7 +93,7 @@ func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
 		return nil
 	}
 	name := r.Bytes("tenant")
-	if r.table.Name == "accesses" {
+	if r.table.Name == "accesses" || r.table.Name == "access_blocks" {
 		tenant, _ := journal.ParseAuditScope(string(name))
 		name = []byte(tenant)
 	}
@@ -121,6 +121,8 @@ func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
 		t.Events++
 	case "accesses":
 		t.AuditRecords++
+	case "access_blocks":
+		t.AuditRecords += r.Int("last_seq") - r.Int("first_seq") + 1
 	case "receipts":
 		t.Receipts++
 	}

@@ -5,10 +5,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/auditblock"
 )
 
 // PutAccesses implements journal.AuditStore.
@@ -59,12 +59,13 @@ func putAccesses(t *txn, list []journal.Access, now time.Time) error {
 	return countAccesses(t, fresh, now)
 }
 
-// putAccess tells how many records are new: none if the store has it.
+// putAccess returns 1 if the record is new, and 0 if the store has it as a row or in a block.
 func putAccess(t *txn, a *journal.Access) (int64, error) {
 	return t.changed(`
 		INSERT INTO accesses (tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 			request_id, code, reason, duration, count, hash)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+		SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17
+		WHERE NOT EXISTS (SELECT 1 FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND compacted >= ?3)
 		ON CONFLICT (tenant, stream, seq) DO NOTHING`,
 		a.Tenant, a.Stream, a.Seq, micros(a.Time), a.Phase, a.Principal, a.Credential, a.KeyID, a.Method, a.Resource, a.Remote,
 		a.RequestID, a.Code, a.Reason, a.Duration.Microseconds(), a.Count, blob(a.Hash))
@@ -77,71 +78,14 @@ func moveStream(t *txn, tenant, stream string, seq int64, hash []byte) error {
 		WHERE excluded.seq > audit_streams.seq`, tenant, stream, seq, blob(hash))
 }
 
-const accessColumns = `tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
-	request_id, code, reason, duration, count, hash`
-
-func (s *Store) accesses(ctx context.Context, query string, args ...any) ([]journal.Access, error) {
-	var out []journal.Access
-	err := s.read.each(ctx, query, args, func(rows *sql.Rows) error {
-		var a journal.Access
-		var at, took int64
-		err := rows.Scan(&a.Tenant, &a.Stream, &a.Seq, &at, &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method,
-			&a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason, &took, &a.Count, &a.Hash)
-		if err != nil {
-			return classify(err)
-		}
-		a.Time, a.Duration = fromMicros(at), time.Duration(took)*time.Microsecond
-		out = append(out, a)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // Accesses implements journal.AuditStore.
 func (s *Store) Accesses(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
-	if q.Limit <= 0 {
-		return nil, nil
-	}
-	from, to, after := int64(math.MinInt64), int64(math.MaxInt64), int64(math.MinInt64)
-	if !q.From.IsZero() {
-		from = micros(q.From)
-	}
-	if !q.To.IsZero() {
-		to = micros(q.To)
-	}
-	beyond, order := ">", "time, stream, seq"
-	if q.NewestFirst {
-		beyond, order, after = "<", "time DESC, stream DESC, seq DESC", math.MaxInt64
-	}
-	if q.After.Stream != "" {
-		after = micros(q.After.Time)
-		if q.NewestFirst {
-			to = min(to, after+1)
-		} else {
-			from = max(from, after)
-		}
-	}
-	// The keys are found first, in the index alone: SQLite would read each row before it filters.
-	return s.accesses(ctx, `SELECT `+accessColumns+` FROM (
-			SELECT stream AS of_stream, seq AS of_seq FROM accesses
-			WHERE tenant = ?1 AND time >= ?2 AND time < ?3 AND (?4 = '' OR principal = ?4) AND (?5 = '' OR method = ?5)
-			  AND (time, stream, seq) `+beyond+` (?6, ?7, ?8)
-			ORDER BY `+order+` LIMIT ?9)
-		CROSS JOIN accesses ON tenant = ?1 AND stream = of_stream AND seq = of_seq
-		ORDER BY `+order,
-		q.Tenant, from, to, q.Principal, q.Method, after, q.After.Stream, q.After.Seq, q.Limit)
+	return auditblock.List(ctx, auditTables{s.read}, q)
 }
 
 // StreamAccesses implements journal.AuditStore.
 func (s *Store) StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]journal.Access, error) {
-	if limit <= 0 {
-		return nil, nil
-	}
-	return s.accesses(ctx, `SELECT `+accessColumns+` FROM accesses
-		WHERE tenant = ?1 AND stream = ?2 AND seq > ?3 ORDER BY seq LIMIT ?4`, tenant, stream, after, limit)
+	return auditblock.Stream(ctx, auditTables{s.read}, tenant, stream, after, limit)
 }
 
 // Streams implements journal.AuditStore.
@@ -151,10 +95,10 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	}
 	var out []journal.StreamHead
 	err := s.read.each(ctx, `
-		SELECT stream, seq, hash FROM audit_streams WHERE tenant = ?1 AND stream > ?2 ORDER BY stream LIMIT ?3`,
+		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = ?1 AND stream > ?2 ORDER BY stream LIMIT ?3`,
 		[]any{tenant, after, limit}, func(rows *sql.Rows) error {
 			var h journal.StreamHead
-			if err := rows.Scan(&h.Stream, &h.Seq, &h.Hash); err != nil {
+			if err := rows.Scan(&h.Stream, &h.Seq, &h.Hash, &h.Compacted); err != nil {
 				return classify(err)
 			}
 			out = append(out, h)
@@ -238,21 +182,6 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 		return nil, err
 	}
 	return out, nil
-}
-
-// RetireAccesses implements journal.AuditStore.
-func (s *Store) RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, limit int) (left bool, err error) {
-	if limit <= 0 {
-		return false, nil
-	}
-	err = s.write(ctx, "", stepCost, func(t *txn) error {
-		n, err := t.changed(`
-			DELETE FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq IN (
-				SELECT seq FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq <= ?3 ORDER BY seq LIMIT ?4)`, tenant, stream, upTo, limit)
-		left = n == int64(limit)
-		return err
-	})
-	return left, err
 }
 
 // DropStream implements journal.AuditStore.

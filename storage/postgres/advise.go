@@ -164,7 +164,9 @@ func adviseTables(ctx context.Context, q querier, tables []string) ([]Advice, er
 }
 
 func (t tableRow) advise() (out []Advice) {
-	if total := t.live + t.dead; t.dead >= manyDead && float64(t.dead) > deadShare*float64(total) {
+	// Compaction deletes nearly all rows of accesses. That is harmless while autovacuum keeps up.
+	recycled := t.name == "accesses" && t.vacuumed != nil && time.Since(*t.vacuumed) < time.Hour
+	if total := t.live + t.dead; !recycled && t.dead >= manyDead && float64(t.dead) > deadShare*float64(total) {
 		last := "never"
 		if t.vacuumed != nil {
 			last = t.vacuumed.UTC().Format(time.RFC3339)

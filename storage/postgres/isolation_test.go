@@ -312,7 +312,7 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"PutRewindReport": {"forSecrets"}, "RewindReports": {"forSecrets"}, "DeleteRewindReports": {"forSecrets"},
 		"DueWakeups": {"forWakeups"}, "DeadLetters": {"forDeadLetters"}, "Receipts": {"forReceipts"}, "Owners": {"forOwners"},
 		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
-		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"},
+		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"}, "AuditBytes": {"forHealth"},
 		"Usage": {"forUsage"}, "EndUsage": {"forUsage"}, "PutLife": {"forUsage"}, "Lives": {"forUsage"},
 		"Backup": {"forBackup"}, "BackupSize": {"forBackup"},
 		"collectAhead": {"forCollection"}, "collectOn": {"forCollection"}, "finishErasures": {"forCollection"}, "purgeBlobs": {"forCollection"},

@@ -23,6 +23,10 @@ func auditPromises() []promise {
 		{"I1_CheckpointsAreNumberedWithoutGapsByOneWriterEach", checkpointsNumbered},
 		{"I1_AuditOutlivesTheStoreThatWroteIt", auditOutlives},
 		{"I1_OnlyTheFirstOfAStreamAndOfCheckpointsAreRetired", auditRetired},
+		{"O3_CompactedAccessesAreListedAsBefore", compactedAccessesAreListed},
+		{"O3_CompactionMovesVerifiedRecordsOnceOrNotAtAll", compactionIsAtomic},
+		{"O3_CompactionIsSafeWithOtherWritersAndReaders", compactionIsConcurrent},
+		{"O3_CompactedAccessesAreRetiredExactly", compactedAccessesAreRetired},
 		{"INV13_PartsOfTheAuditOfSeveralTenantsOfANameDoNotMix", accessesOfLives},
 		{"I1_EndOfATenantIsNotedOfAllItsGrainsUnderTheFence", tenantEnds},
 	}

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // auditStop is the longest wait for the store to take what the audit still holds; the
@@ -45,7 +46,8 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.trail = &trail.Service{Store: n.store, Signer: signer, Logger: n.log, Owns: n.signs, Retention: n.cfg.Audit.Keep}
+	n.trail = &trail.Service{Store: n.store, Signer: signer, Logger: n.log, Owns: n.signs, Retention: n.cfg.Audit.Keep,
+		MayCompact: func() bool { return n.mayWrite(kb.FormatThird) }}
 	if !n.cfg.is(roleGateway) {
 		return n.countAudit()
 	}
@@ -108,9 +110,10 @@ func (n *Node) signs(tenant string) bool {
 	return err == nil && p.Owner == n.cfg.Node
 }
 
-// startCheckpoints makes checkpoints at an interval.
+// startCheckpoints makes checkpoints at an interval, and compacts the records that they cover.
 func (n *Node) startCheckpoints() {
 	n.beside("checkpoints", func(ctx context.Context) { n.trail.Run(ctx, n.cfg.Audit.CheckpointEvery) })
+	n.beside("audit compaction", func(ctx context.Context) { n.trail.RunCompaction(ctx, n.cfg.Audit.CheckpointEvery) })
 }
 
 // AuditStats are the counters of the node's log of accesses.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/postgres"
 )
@@ -20,6 +21,9 @@ const (
 	adviceWait     = 5 * time.Millisecond
 	adviceSearches = 100 // reranked
 	adviceChanged  = .05 // of them with another first hit
+
+	adviceAuditBytes    = 100 << 20
+	adviceAuditRequests = 100_000 // in the last seven days
 )
 
 // Advice implements gateway.Cluster.
@@ -32,6 +36,11 @@ func (o *operators) Advice(ctx context.Context) ([]gateway.ClusterAdvice, []stri
 	for _, a := range found {
 		out = append(out, gateway.ClusterAdvice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Statement})
 	}
+	audit, err := o.auditAdvice(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	out = append(out, audit...)
 	told, unreachable := o.descriptions(ctx)
 	out = append(out, adviseConnections(len(told)+len(unreachable), o.n.cfg.StoreConnections, room)...)
 	for _, d := range told {
@@ -44,6 +53,30 @@ func (o *operators) Advice(ctx context.Context) ([]gateway.ClusterAdvice, []stri
 		}
 	}
 	return out, unreachable, ctx.Err()
+}
+
+func (o *operators) auditAdvice(ctx context.Context) ([]gateway.ClusterAdvice, error) {
+	size, err := o.n.database.AuditBytes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	today := journal.DayOf(time.Now())
+	days, err := o.n.database.Usage(ctx, "", today-6, today)
+	var requests int64
+	for _, d := range days {
+		requests += d.Calls
+	}
+	return adviseAudit(o.n.cfg.Audit.Keep, size, requests), err
+}
+
+// adviseAudit warns of an audit log without retention that is large or grows quickly.
+func adviseAudit(keep time.Duration, size, weeklyRequests int64) []gateway.ClusterAdvice {
+	if keep > 0 || size < adviceAuditBytes && weeklyRequests < adviceAuditRequests {
+		return nil
+	}
+	return []gateway.ClusterAdvice{{Reason: gateway.AdviceAuditUnbounded,
+		Figure:  fmt.Sprintf("the audit log takes %d MiB, and recorded %d requests in the last 7 days", size>>20, weeklyRequests),
+		Message: "The audit log is kept forever. Set a retention period on all nodes, and export the records that you need for longer.", Command: "audit: {keep: 8760h}"}}
 }
 
 // descriptions asks all nodes that take part.

@@ -3,6 +3,7 @@ package journal
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -73,7 +74,32 @@ type StreamHead struct {
 	Stream string
 	Seq    int64
 	Hash   []byte
+	// Compacted is the last record that was moved into a block, or 0.
+	Compacted int64
 }
+
+// Limits of one block of compacted access records. Queries rely on the span, so it cannot be lowered.
+const (
+	AccessBlockRecords = 1000
+	AccessBlockSpan    = 24 * time.Hour // between the earliest and the latest record
+)
+
+// ErrCompacted means that records were compacted or retired since they were read.
+var ErrCompacted = errors.New("journal: audit records already compacted or retired")
+
+// DamagedBlockError reports a block of compacted access records that was modified. It wraps [ErrChain].
+type DamagedBlockError struct {
+	Stream      string
+	First, Last int64
+}
+
+// Error implements error.
+func (e *DamagedBlockError) Error() string {
+	return fmt.Sprintf("%v: the block with records %d to %d of stream %s was modified", ErrChain, e.First, e.Last, e.Stream)
+}
+
+// Unwrap returns [ErrChain].
+func (e *DamagedBlockError) Unwrap() error { return ErrChain }
 
 // AuditScope identifies one tenant's part of the audit log. A tenant name can be reused after
 // erasure: since is when the previous tenant was erased, or zero for the first. Every tenant
@@ -115,21 +141,27 @@ type Checkpoint struct {
 var ErrCheckpoint = errors.New("journal: checkpoint number already in use")
 
 // AuditStore stores access records and checkpoints. It returns the same errors as [Store].
+// Compaction changes no result, except [StreamHead.Compacted].
 type AuditStore interface {
 	// PutAccesses adds records of any tenants and streams. Records of one stream must be in order.
 	// Existing records (by tenant, stream and seq) are left unchanged, so a batch can be retried.
 	PutAccesses(ctx context.Context, list []Access) error
-	// Accesses lists up to Limit records.
+	// Accesses lists up to Limit records. It fails with [*DamagedBlockError] if it needs such a block.
 	Accesses(ctx context.Context, q AccessQuery) ([]Access, error)
-	// StreamAccesses lists up to limit records of one stream with Seq > after, in order.
+	// StreamAccesses lists up to limit records of one stream with Seq > after, in order. A page
+	// ends early before a damaged block, and the next one fails with [*DamagedBlockError].
 	StreamAccesses(ctx context.Context, tenant, stream string, after int64, limit int) ([]Access, error)
+	// CompactAccesses atomically replaces consecutive records of one stream with a block. prev is
+	// the hash of the record before them. It fails with ErrChain if they do not link to it and to
+	// each other, and with ErrCompacted if one of them is no longer a row.
+	CompactAccesses(ctx context.Context, prev []byte, records []Access) error
 	// Streams lists up to limit streams of a tenant, ordered by name, starting after the given one.
 	Streams(ctx context.Context, tenant, after string, limit int) ([]StreamHead, error)
 	// AuditTenants lists up to limit tenants that have access records, ordered by name, starting
 	// after the given one. The tenant "" is never listed.
 	AuditTenants(ctx context.Context, after string, limit int) ([]string, error)
-	// RetireAccesses deletes up to limit records of a stream with Seq <= upTo, oldest first. left
-	// reports whether more remain.
+	// RetireAccesses deletes records of a stream with Seq <= upTo, in up to limit rows and as many
+	// blocks. left reports whether more may remain.
 	RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, limit int) (left bool, err error)
 	// DropStream deletes a stream unless its head is beyond upTo.
 	DropStream(ctx context.Context, tenant, stream string, upTo int64) error

@@ -12,6 +12,8 @@
 // its predecessor. It cannot detect a rollback of the whole database on its own. To detect that,
 // keep the number and hash of the last checkpoint elsewhere (Report.Last).
 //
+// Compaction changes how the store keeps access records, but neither the records nor their hashes.
+//
 // Erasing a journal does not break its chain, which continues from the anchor in the owner row.
 // Erasures are reported so that an auditor can compare them with the access records.
 package trail

@@ -152,7 +152,13 @@ func (x *exporter) stream(h journal.StreamHead) error {
 		return err
 	}
 	for after := int64(0); ; {
-		page, err := x.store.StreamAccesses(x.ctx, x.tenant, h.Stream, after, pageSize)
+		page, err := x.store.StreamAccesses(x.ctx, x.tenant, h.Stream, after, journal.AccessBlockRecords)
+		if damaged, ok := errors.AsType[*journal.DamagedBlockError](err); ok {
+			after = damaged.Last
+			err = x.put(Item{Unreadable: &Unreadable{Chain: streamChain(h.Stream), Seq: damaged.Last}})
+		} else if len(page) == 0 {
+			return err
+		}
 		if err != nil {
 			return err
 		}
@@ -162,7 +168,7 @@ func (x *exporter) stream(h journal.StreamHead) error {
 			}
 			after = a.Seq
 		}
-		if len(page) < pageSize {
+		if len(page) < journal.AccessBlockRecords && after >= h.Seq {
 			return nil
 		}
 	}

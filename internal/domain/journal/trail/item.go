@@ -98,7 +98,8 @@ type Access struct {
 	Hash       []byte    `json:"hash"`
 }
 
-// Unreadable is a row that fails decryption or its checksum.
+// Unreadable is a row that fails decryption or its checksum. For a block of compacted records, Seq
+// is the last of them.
 type Unreadable struct {
 	Chain string `json:"chain"`
 	Seq   int64  `json:"seq"`

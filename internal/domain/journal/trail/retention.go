@@ -22,8 +22,9 @@ import (
 
 const (
 	retireGrace = time.Hour
-	retireRows  = 2000 // per delete statement
-	retirePages = 40   // pages of one stream's records, or of checkpoints, scanned per checkpoint
+	retireRows  = 2000                           // per delete statement
+	verifyRows  = 5 * journal.AccessBlockRecords // per page of records
+	retirePages = 40                             // pages of one stream's records, or of checkpoints, scanned per checkpoint
 )
 
 // retirement is the retention progress that the next checkpoint records.
@@ -176,7 +177,7 @@ func (m *Checkpointer) findExpiredRecords(ctx context.Context, tenant, stream st
 	chain := journal.Chain{Seq: h.Erased, Hash: h.Anchor}
 	end := func() Head { return Head{Chain: h.Chain, Seq: chain.Seq, Hash: chain.Hash} }
 	for range retirePages {
-		page, err := m.Store.StreamAccesses(ctx, tenant, stream, chain.Seq, pageSize)
+		page, err := m.Store.StreamAccesses(ctx, tenant, stream, chain.Seq, verifyRows)
 		if err != nil {
 			return to, false, err
 		}
@@ -191,7 +192,7 @@ func (m *Checkpointer) findExpiredRecords(ctx context.Context, tenant, stream st
 				return to, false, fmt.Errorf("%w: %s of tenant %s does not match the last checkpoint", journal.ErrChain, h.Chain, tenant)
 			}
 		}
-		if len(page) < pageSize {
+		if len(page) == 0 { // a short page may precede a damaged block
 			return end(), false, nil
 		}
 	}

@@ -22,6 +22,8 @@ type Service struct {
 	Owns func(tenant string) bool
 	// Retention is the retention period of access records and checkpoints; 0 means forever.
 	Retention time.Duration
+	// MayCompact reports whether all nodes can read compacted records; nil means that they can.
+	MayCompact func() bool
 
 	made, failed, broken atomic.Int64
 }
@@ -149,6 +151,36 @@ func (d *Service) CheckpointAll(ctx context.Context) {
 	d.eachTenant(ctx, func(tenant string) { _, _, _ = d.makeCheckpoint(ctx, tenant) }) // counted and logged
 }
 
+// RunCompaction compacts the records of this node's tenants until ctx ends. It is separate from
+// [Service.Run], so that a large backlog delays no checkpoint.
+func (d *Service) RunCompaction(ctx context.Context, every time.Duration) {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			d.CompactAll(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// CompactAll compacts the records that are due.
+func (d *Service) CompactAll(ctx context.Context) {
+	if d.MayCompact != nil && !d.MayCompact() {
+		return
+	}
+	d.eachTenant(ctx, func(tenant string) {
+		switch err := d.maker().Compact(ctx, tenant); {
+		case errors.Is(err, journal.ErrChain):
+			d.Logger.Warn("audit records that fail verification are not compacted; run granary audit verify", "tenant", tenant, "error", err)
+		case err != nil && ctx.Err() == nil:
+			d.Logger.Warn("failed to compact the audit log", "tenant", tenant, "error", err)
+		}
+	})
+}
+
 // Retire removes records that are older than the retention period.
 func (d *Service) Retire(ctx context.Context) {
 	maker, before := d.maker(), time.Now().Add(-d.Retention)
@@ -176,7 +208,7 @@ func (d *Service) eachTenant(ctx context.Context, do func(tenant string)) {
 		if err != nil {
 			if ctx.Err() == nil {
 				d.failed.Add(1)
-				d.Logger.Warn("failed to create audit log checkpoints", "error", err)
+				d.Logger.Warn("failed to list the tenants of the audit log", "error", err)
 			}
 			return
 		}

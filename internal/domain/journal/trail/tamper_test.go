@@ -14,7 +14,7 @@ import (
 )
 
 // audited are the tables of the audit.
-var audited = []string{"events", "owner", "snapshots", "accesses", "audit_streams", "audit_checkpoints"}
+var audited = []string{"events", "owner", "snapshots", "accesses", "access_blocks", "audit_streams", "audit_checkpoints"}
 
 func (w *world) exec(query string, args ...any) {
 	w.Helper()
@@ -92,6 +92,8 @@ func names(r *trail.Report, chain string, seqs ...int64) bool {
 var unaudited = map[string][]string{
 	"owner":     {"epoch", "activation", "node", "released", "since", "erasures", "purging", "view", "former"},
 	"snapshots": {"tenant", "kind", "id"},
+	// A higher value makes the store drop new records, which verification then reports as missing.
+	"audit_streams": {"compacted"},
 }
 
 func TestI1_EveryFieldOfEveryRowThatIsChangedIsNamed(t *testing.T) {

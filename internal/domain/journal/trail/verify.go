@@ -155,11 +155,7 @@ func (v *Verifier) Add(i Item) {
 	case i.Access != nil:
 		v.access(i.Access)
 	case i.Unreadable != nil:
-		v.problem(i.Unreadable.Chain, i.Unreadable.Seq, "the row cannot be decrypted: it was modified or moved")
-		if v.cur != nil && v.cur.chain == i.Unreadable.Chain {
-			v.cur.at = journal.Chain{Seq: i.Unreadable.Seq}
-			v.cur.broken = true
-		}
+		v.unreadable(*i.Unreadable)
 	case i.End != nil:
 		v.end(*i.End)
 		return

@@ -2,6 +2,7 @@ package trail
 
 import (
 	"bytes"
+	"strings"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -48,6 +49,17 @@ func (v *Verifier) event(e *Event) {
 	}
 	if e.Seq == w.row.Snapshot && len(w.row.SnapshotHash) > 0 && !bytes.Equal(e.Hash, w.row.SnapshotHash) {
 		v.problem(w.chain, e.Seq, "the hash does not match the snapshot")
+	}
+}
+
+func (v *Verifier) unreadable(u Unreadable) {
+	if strings.HasPrefix(u.Chain, accessesPrefix) {
+		v.problem(u.Chain, u.Seq, "the block of compacted records that ends here was modified")
+	} else {
+		v.problem(u.Chain, u.Seq, "the row cannot be decrypted: it was modified or moved")
+	}
+	if v.cur != nil && v.cur.chain == u.Chain {
+		v.cur.at, v.cur.broken = journal.Chain{Seq: u.Seq}, true
 	}
 }
 

@@ -2138,7 +2138,8 @@ func (x *GenerationBuild) GetInterimCount() int64 {
 type Advice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-	// CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
+	// CONNECTIONS_SHORT, RERANKING_IDLE, REPLICATION_ASYNCHRONOUS or AUDIT_UNBOUNDED. Later versions
+	// may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
 	// Empty for the whole cluster.

@@ -404,7 +404,8 @@ class Advice(Message):
     """A recommendation for the operator."""
 
     # A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-    # CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
+    # CONNECTIONS_SHORT, RERANKING_IDLE, REPLICATION_ASYNCHRONOUS or AUDIT_UNBOUNDED. Later versions
+    # may add values.
     reason: str = ""
     # The affected database index or table, nodes/{node}, or tenants/{tenant}/knowledgeBases/{id}.
     # Empty for the whole cluster.

@@ -1074,7 +1074,8 @@ export const GenerationBuildSchema: GenMessage<GenerationBuild> = /*@__PURE__*/
 export type Advice = Message<"granary.v1.Advice"> & {
   /**
    * A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-   * CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
+   * CONNECTIONS_SHORT, RERANKING_IDLE, REPLICATION_ASYNCHRONOUS or AUDIT_UNBOUNDED. Later versions
+   * may add values.
    *
    * @generated from field: string reason = 1;
    */
