@@ -149,14 +149,14 @@ linters:
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/kbgrain, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         internal:
-          files: ["**/internal/{domain,pipeline,search,breaker,cache,tracing}/**", "!$test"]
+          files: ["**/internal/{domain,pipeline,search,breaker,cache,s3,tracing}/**", "!$test"]
           deny:
             - {pkg: granary.dev/granary/actors, desc: "plain packages know no actor"}
         connector:
           # website declares the settings of the crawler in internal/pipeline/site.
           files: ["**/internal/connector/**", "!**/connectortest/*.go", "!**/website/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/internal/connector, granary.dev/granary/client/sources]
+          allow: [granary.dev/granary/internal/connector, granary.dev/granary/internal/s3, granary.dev/granary/client/sources]
           deny:
             - {pkg: granary.dev/granary, desc: "a connector knows only its source"}
             - {pkg: os, desc: "a connector uses neither the server's environment nor its files"}
@@ -265,7 +265,7 @@ linters:
           files: ["**/cmd/internal/cli/backup*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal$,
-            granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres]
+            granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres]
           deny:
             - {pkg: granary.dev/granary, desc: "the backup commands use the public API and the stores only"}
         cli:

@@ -79,6 +79,10 @@ func (g *Gateway) classify(ctx context.Context, spec connect.Spec, err error) *k
 	if errors.Is(err, journal.ErrFull) {
 		return kb.StoreFullError()
 	}
+	if errors.Is(err, journal.ErrBucketUnavailable) {
+		g.log.WarnContext(ctx, "the bucket is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
+		return kb.BucketUnavailableError()
+	}
 	late, cancelled := errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled)
 	switch {
 	case (errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt)) && (ctx.Err() == nil || !late && !cancelled):

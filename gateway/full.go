@@ -14,10 +14,10 @@ import (
 // longest. Which is which the name of a method tells, as all of the API is named.
 
 // verbs that add.
-var adding = []string{"AddDraft", "Append", "BatchCreate", "Commit", "Create", "Give", "Import", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
+var adding = []string{"AddDraft", "Append", "BatchCreate", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
 
 // verbs that free room, or take access away. BatchChange refuses by itself what does not.
-var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Remove", "Revoke", "Suspend"}
+var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Remove", "Revoke", "Suspend", "Sweep"}
 
 func hasVerb(procedure string, verbs []string) bool {
 	method := procedure[strings.LastIndexByte(procedure, '/')+1:]

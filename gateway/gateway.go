@@ -62,6 +62,8 @@ type Config struct {
 	Keys Keys
 	// Backups backs up and restores the store; nil: its service answers UNIMPLEMENTED.
 	Backups Backups
+	// Bucket manages the bucket of source files; nil: its service answers UNIMPLEMENTED.
+	Bucket Bucket
 
 	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
 	MultiSearcher MultiSearcher
@@ -292,6 +294,7 @@ func (g *Gateway) operatorServer() *connect.Server {
 	granaryv1connect.RegisterClusterServiceHandler(s, operations{g})
 	granaryv1connect.RegisterAuditAdminServiceHandler(s, anyTrail{trails{g}})
 	granaryv1connect.RegisterEncryptionServiceHandler(s, encryption{operations{g}})
+	granaryv1connect.RegisterBucketServiceHandler(s, bucket{operations{g}})
 	granaryv1connect.RegisterBackupServiceHandler(s, backups{operations{g}})
 	granaryv1connect.RegisterTenantAdminServiceHandler(s, tenantAdmin{operations{g}})
 	granaryv1connect.RegisterErasureAdminServiceHandler(s, erasures{g})

@@ -49,6 +49,8 @@ func streamRequests(t *testing.T) map[string][]string {
 		"ExportKnowledgeBase": {`{"name":"handbook"}`},
 		"ImportKnowledgeBase": {`{"spec":{"knowledgeBaseId":"handbook"}}`, `{"data":"` + base64.StdEncoding.EncodeToString(b.Bytes()) + `"}`},
 		"ExportTenant":        {`{}`},
+		"MoveSources":         {`{"target":"SOURCE_LOCATION_DATABASE"}`},
+		"SweepBucket":         {`{}`},
 		"StreamBackup":        {`{}`},
 		"RestoreBackup":       {`{"spec":{"sourceTenant":"acme"}}`},
 	}
@@ -59,7 +61,7 @@ var asksNoGrain = []string{
 	"ListConnectorTypes", "WhoAmI", "AppendUpload", "UploadPart", // of the call alone
 	"GetFile", "ListFiles", "DownloadFile",
 	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
-	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup",
+	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket",
 	"ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",
 	"ListTenantAuditEvents", "GetTenantCheckpoint", "ExportTenantAudit", "VerifyTenantAudit",
 	"GetErasureReceipt", "ListErasureReceipts", "GetReceiptKey", "ListTenantErasures",

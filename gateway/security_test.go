@@ -89,6 +89,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"ListAuditEvents": `{}`, "GetCheckpoint": `{}`, "ListTenantAuditEvents": `{"tenant":"acme"}`, "GetTenantCheckpoint": `{"tenant":"acme"}`,
 
 		"ListKeys": `{}`, "RotateKey": `{"tenant":"acme"}`, "RotateMasterKey": `{}`, "ReencryptTenant": `{"tenant":"acme"}`,
+		"GetBucket": `{}`, "AdoptBucket": `{}`,
 		"GetErasureReceipt": `{"name":"erasureReceipts/0123456789abcdef0123456789abcdef"}`, "ListErasureReceipts": `{}`,
 		"GetReceiptKey": `{}`, "ListTenantErasures": `{}`,
 	}

@@ -356,6 +356,8 @@ func (m *Manager) ReplyFor(c grain.Call, r *nodev1.KnowledgeBaseReply, err error
 		return nil, grain.MovedError()
 	case errors.Is(err, journal.ErrFull):
 		return wire.ErrorReply(kb.StoreFullError()), nil
+	case errors.Is(err, journal.ErrBucketUnavailable):
+		return wire.ErrorReply(kb.BucketUnavailableError()), nil
 	}
 	m.cfg.Logger.Warn("failed to read or write drafts", "grain", m.id.String(), "error", err)
 	return wire.ErrorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "drafts are temporarily unavailable; try again").After(time.Second)), nil

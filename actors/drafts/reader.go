@@ -146,6 +146,9 @@ func (r *Reader) read(draft string, s *kb.DraftSource) (*kb.DraftSource, *pipeli
 	if ctx.Err() != nil {
 		return nil, nil, ctx.Err()
 	}
+	if errors.Is(err, journal.ErrBucketUnavailable) { // not a result to remember
+		return nil, nil, err
+	}
 	if err != nil {
 		e := ingest.DocumentError(err)
 		after.Reading.Error = &e

@@ -16,6 +16,9 @@ func DocumentError(err error) kb.DocumentError {
 	if errors.Is(err, journal.ErrFull) {
 		return kb.DocumentError{Reason: kb.ReasonStoreFull, Message: "the server's disk is full", Stage: "index", Retryable: true}
 	}
+	if errors.Is(err, journal.ErrBucketUnavailable) {
+		return kb.DocumentError{Reason: kb.ReasonBucketUnavailable, Message: "the object storage for source files is unavailable", Stage: "parse", Retryable: true}
+	}
 	if p, ok := errors.AsType[*pipeline.Error](err); ok {
 		return kb.DocumentError{Reason: p.Reason, Message: p.Message, Stage: p.Stage, Retryable: p.Retryable}
 	}
@@ -38,10 +41,10 @@ func RetryAfter(err error) time.Duration {
 	return min(d, maxRetryAfter)
 }
 
-// IsDependencyOutage reports whether a run failed only because the embedding service or the vector store
-// is unavailable or misconfigured. Such a document is retried without limit.
+// IsDependencyOutage reports whether a run failed only because the embedding service, the vector store or the
+// bucket is unavailable or misconfigured. Such a document is retried without limit.
 func IsDependencyOutage(err error) bool {
-	if _, ok := errors.AsType[*journal.VectorStoreError](err); ok {
+	if _, ok := errors.AsType[*journal.VectorStoreError](err); ok || errors.Is(err, journal.ErrBucketUnavailable) {
 		return true
 	}
 	p, ok := errors.AsType[*pipeline.Error](err)

@@ -37,10 +37,11 @@ const (
 	ExternalAPI = "external_api" // models and key management services
 	Database    = "database"
 	Cache       = "cache"
+	Bucket      = "bucket"
 )
 
 // Services returns the names of all services.
-func Services() []string { return []string{Cache, Database, ExternalAPI, VectorStore} }
+func Services() []string { return []string{Bucket, Cache, Database, ExternalAPI, VectorStore} }
 
 // Settings are the thresholds and the concurrency limit of a service's breakers.
 type Settings struct {
@@ -57,6 +58,7 @@ func Defaults() map[string]Settings {
 		"":          {Failures: 5, Pause: time.Minute, Successes: 3},
 		VectorStore: {Failures: 3, Pause: 30 * time.Second, Successes: 2},
 		ExternalAPI: {Failures: 5, Pause: 2 * time.Minute, Successes: 3},
+		Bucket:      {Failures: 5, Pause: 30 * time.Second, Successes: 1},
 		Database:    {Failures: 2, Pause: time.Minute, Successes: 1},
 	}
 }

@@ -146,7 +146,7 @@ func TestO1_ScheduleKeepsTheNewestVerifiedBackups(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			synctest.Wait()
-			files, _, err := dir.List(time.Now())
+			files, _, err := dir.List(t.Context(), time.Now())
 			check(t, err)
 			var got []time.Duration
 			for _, f := range files {

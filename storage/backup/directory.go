@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -58,15 +59,18 @@ type Directory struct {
 	StoreID string
 }
 
-// File is a complete backup in a [Directory].
+// File is a complete backup in a [Destination].
 type File struct {
 	Path    string
 	Created time.Time
 	Bytes   int64
 }
 
-// List returns the backups, oldest first, and whether another one is being written.
-func (d Directory) List(now time.Time) (files []File, busy bool, err error) {
+// String returns the directory's path.
+func (d Directory) String() string { return d.Path }
+
+// List implements [Destination].
+func (d Directory) List(_ context.Context, now time.Time) (files []File, busy bool, err error) {
 	err = d.each(func(path, rest string, info fs.FileInfo) error {
 		if created, err := time.Parse(timeLayout+fileSuffix, rest); err == nil {
 			files = append(files, File{Path: path, Created: created, Bytes: info.Size()})
@@ -77,8 +81,8 @@ func (d Directory) List(now time.Time) (files []File, busy bool, err error) {
 	return files, busy, err
 }
 
-// Add writes a backup and reads it back with verify. Only then does the file get its name.
-func (d Directory) Add(now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (path string, err error) {
+// Add implements [Destination]. The file gets its name only after it was verified.
+func (d Directory) Add(_ context.Context, now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (path string, err error) {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return "", err
 	}
@@ -103,9 +107,9 @@ func (d Directory) Add(now time.Time, write func(io.Writer) error, verify func(i
 	})
 }
 
-// Prune deletes all but the newest keep backups.
-func (d Directory) Prune(keep int) error {
-	files, _, err := d.List(time.Time{})
+// Prune implements [Destination].
+func (d Directory) Prune(ctx context.Context, keep int) error {
+	files, _, err := d.List(ctx, time.Time{})
 	for _, f := range files[:max(0, len(files)-keep)] {
 		err = errors.Join(err, removeFile(f.Path))
 	}

@@ -30,6 +30,9 @@ func Tables() []string {
 // BlobPartSize is the size of each row of blob_parts except a blob's last, in bytes.
 const BlobPartSize = 512 << 10
 
+// PartsOfSize is the SQL expression for the number of parts of a blob of o.size bytes.
+const PartsOfSize = "(o.size - 1) / (512 << 10) + 1"
+
 // Version is the version of the file format.
 const Version = 1
 
@@ -50,6 +53,8 @@ type Header struct {
 	KeyInDataDirectory bool `json:"key_in_data_directory,omitempty"`
 	// Qdrant is set if the server was configured to use Qdrant.
 	Qdrant bool `json:"qdrant,omitempty"`
+	// Bucket is set if the server stored source files in a bucket. The backup has their bytes.
+	Bucket bool `json:"bucket,omitempty"`
 }
 
 // Table is the name and the columns of the rows that follow it.

@@ -45,6 +45,8 @@ var leftOut = []string{
 	"attempts.gen", "attempts.pending", "chunks.gen", "blobs.ready", "blobs.deleted", "blobs.read_until", "index_parts.written",
 	// In the backup's blob_parts, and summed into one row.
 	"blobs.data", "usage_days.part",
+	// A backup has the bytes of objects in blob_parts, and refers to no bucket.
+	"objects", "object_namespaces",
 }
 
 // tablesOf backs a store up and returns the columns of each table.

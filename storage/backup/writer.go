@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/crc32"
@@ -17,6 +18,11 @@ type Writer struct {
 	digest   hash.Hash
 	frame    []byte // starts with room for the frame's head
 	previous []span // by column: the bytes of the previous row
+	table    string
+
+	// OpenPointer, if not nil, is called with the first part of each blob. If that only points to the
+	// blob's bytes, it returns them, and the writer stores them instead. Otherwise it returns nil.
+	OpenPointer func(part []byte) (io.ReadCloser, error)
 }
 
 // span is a range of a frame. The zero value means no bytes.
@@ -37,12 +43,46 @@ func (w *Writer) StartTable(t Table) error {
 	if err := w.flushRows(); err != nil {
 		return err
 	}
-	w.previous = make([]span, len(t.Columns))
+	w.table, w.previous = t.Name, make([]span, len(t.Columns))
 	return w.writeJSON(frameTable, t)
 }
 
 // WriteRow adds a row to the current table. A value is nil, an int64, a string or a []byte.
 func (w *Writer) WriteRow(values []any) error {
+	if w.OpenPointer == nil || w.table != "blob_parts" || values[2] != int64(0) { // tenant, id, part, data
+		return w.writeRow(values)
+	}
+	data, _ := values[3].([]byte)
+	body, err := w.OpenPointer(data)
+	if err == nil && body == nil {
+		return w.writeRow(values)
+	}
+	if err == nil {
+		err = errors.Join(w.writeParts(values[0], values[1], body), body.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("blob %s of tenant %s: %w", values[1], values[0], err)
+	}
+	return nil
+}
+
+func (w *Writer) writeParts(tenant, id any, body io.Reader) error {
+	data := make([]byte, BlobPartSize)
+	for part := int64(0); ; part++ {
+		n, err := io.ReadFull(body, data)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
+			err = w.writeRow([]any{tenant, id, part, data[:n]})
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (w *Writer) writeRow(values []any) error {
 	if len(values) != len(w.previous) {
 		return fmt.Errorf("backup: a row has %d values for %d columns", len(values), len(w.previous))
 	}

@@ -27,7 +27,8 @@ var backupQueries = map[string]string{
 		FROM vectors v CROSS JOIN scopes s ON s.number = v.scope CROSS JOIN models m ON m.number = v.model
 		WHERE v.scope NOT IN (SELECT d.number FROM attempts a JOIN scopes d USING (tenant, uid) WHERE a.pending <> 0 AND a.pending < 0)
 			OR EXISTS (` + chunksOfVector + ` AND c.attempt NOT IN (SELECT number FROM attempts WHERE pending <> 0 AND pending < 0))`,
-	"blobs":      `SELECT tenant, id, size, sha256, created, owner_kind, owner_id, note, iif(data IS NULL, NULL, 1) AS parts FROM blobs`,
+	"blobs": `SELECT tenant, id, size, sha256, created, owner_kind, owner_id, note, iif(data IS NULL, NULL,
+		coalesce((SELECT ` + backup.PartsOfSize + ` FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1), 1)) AS parts FROM blobs b`,
 	"blob_parts": `SELECT tenant, id, 0 AS part, data FROM blobs`,
 	"indexes":    `SELECT tenant, kind, id, 1 AS gen, parts, sum, data FROM indexes`,
 	"index_parts": `SELECT p.tenant, p.kind, p.id, 1 AS gen, p.part, p.data

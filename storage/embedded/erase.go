@@ -36,7 +36,7 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 		return err
 	}
 	if s.pins.holdsDeleted(id.Tenant) {
-		return errBackupRunning
+		return journal.ErrBackupRunning
 	}
 	var current int64
 	err := s.read.row(ctx, `SELECT coalesce(max(gen), 0) FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
@@ -51,7 +51,7 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 		return err
 	}
 	if s.pins.holdsDeleted(id.Tenant) { // the sweep may have deferred a removal
-		return errBackupRunning
+		return journal.ErrBackupRunning
 	}
 	return s.files.closeDeleted(id)
 }

@@ -1,11 +1,6 @@
 package embedded
 
-import (
-	"fmt"
-	"sync"
-
-	"granary.dev/granary/internal/domain/journal"
-)
+import "sync"
 
 // filePins keeps blob files unchanged while backups read them, because a database snapshot does
 // not cover files. Removals are deferred until the last backup ends, and rewrites are rejected.
@@ -16,8 +11,6 @@ type filePins struct {
 	backups  int
 	deferred map[string]string // tenant by blob id; "" if the tenant is unknown
 }
-
-var errBackupRunning = fmt.Errorf("%w: a backup is reading the source files; retry when it has finished", journal.ErrUnavailable)
 
 // pin must precede the backup's snapshot.
 func (p *filePins) pin() {

@@ -187,7 +187,7 @@ func (s *Store) PutSealedBlob(ctx context.Context, tenant string, b journal.Seal
 	s.pins.changing.RLock()
 	defer s.pins.changing.RUnlock()
 	if s.pins.isPinned() {
-		return false, errBackupRunning
+		return false, journal.ErrBackupRunning
 	}
 	w := &blobWriter{s: s, tenant: tenant, id: b.ID}
 	if !s.files.begin(w) {

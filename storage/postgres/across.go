@@ -17,6 +17,7 @@ const (
 	forAccesses    purpose = "records of calls, written for several tenants at once, and of nobody's"
 	forUsage       purpose = "sums of what all tenants did, and when nodes served"
 	forCollection  purpose = "leftovers"
+	forObjects     purpose = "objects in the bucket, for sweeps and moves"
 	forBackup      purpose = "backups of all tenants"
 )
 

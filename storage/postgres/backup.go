@@ -24,12 +24,17 @@ var backupQueries = map[string]string{
 		FROM owner ORDER BY tenant, kind, id`,
 	"usage_days": `SELECT tenant, day, ` + tally.Columns("sum(%[1]s)::bigint AS %[1]s") + ` FROM usage_days GROUP BY tenant, day`,
 	"attempts":   `SELECT * FROM attempts ORDER BY tenant, uid, attempt`,
-	"blobs":      `SELECT tenant, id, size, sha256, created, owner_kind, owner_id, note, parts FROM blobs WHERE ready AND NOT deleted`,
+	"blobs": `SELECT tenant, id, size, sha256, created, owner_kind, owner_id, note,
+		coalesce((SELECT ` + backup.PartsOfSize + ` FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1), parts) AS parts
+		FROM blobs b WHERE ready AND NOT deleted`,
 	"blob_parts": `SELECT p.* FROM blob_parts p JOIN blobs b USING (tenant, id) WHERE b.ready AND NOT b.deleted ORDER BY tenant, id, part`,
 	"indexes":    `SELECT tenant, kind, id, 1 AS gen, parts, sum, data FROM indexes`,
 	"index_parts": `SELECT tenant, kind, id, 1 AS gen, p.part, p.data
 		FROM index_parts p JOIN indexes i USING (tenant, kind, id, gen)`,
 }
+
+// backupLock is the advisory lock that backups share. While it is held, no object leaves the bucket.
+const backupLock = 0x67726e2d6261636b // "grn-back"
 
 // ErrBackupNewerSchema means that a newer release has migrated the database, so this node would omit data.
 var ErrBackupNewerSchema = errors.New("postgres: a newer version of granary has migrated the database; take the backup through an upgraded node")
@@ -52,6 +57,9 @@ func (s *Store) Backup(ctx context.Context, w *backup.Writer) error {
 	if err := liftTimeouts(ctx, conn); err != nil {
 		return readError(ctx, err)
 	}
+	if _, err := conn.Exec(ctx, `SELECT pg_advisory_lock_shared($1)`, int64(backupLock)); err != nil {
+		return readError(ctx, err)
+	}
 	if _, err := conn.Exec(ctx, `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY`); err != nil {
 		return readError(ctx, err)
 	}
@@ -63,6 +71,7 @@ func (s *Store) Backup(ctx context.Context, w *backup.Writer) error {
 			return fmt.Errorf("postgres: back up %s: %w", table, err)
 		}
 	}
+	_, _ = conn.Exec(ctx, `SELECT pg_advisory_unlock_all()`) // closing the connection unlocks too, but later
 	return nil
 }
 

@@ -25,7 +25,7 @@ import (
 var untenanted = map[string]string{
 	"node_lease": "SELECT", "cluster_view": "SELECT", // who takes a grain over reads who may
 	"cluster_secret": "", "schema_floor": "", "data_format": "", "usage_lives": "", "schema_version": "", "schema_sums": "",
-	"cluster_pause": "", "cluster_home": "", "node_heartbeat": "", "rewind_reports": "",
+	"cluster_pause": "", "cluster_home": "", "node_heartbeat": "", "rewind_reports": "", "object_namespaces": "",
 }
 
 // row is an INSERT for a row of a tenant, made from the catalogue: every column
@@ -314,7 +314,10 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
 		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"}, "AuditBytes": {"forHealth"},
 		"Usage": {"forUsage"}, "EndUsage": {"forUsage"}, "PutLife": {"forUsage"}, "Lives": {"forUsage"},
-		"Backup": {"forBackup"}, "BackupSize": {"forBackup"},
+		"Backup": {"forBackup"}, "BackupSize": {"forBackup"}, "unlessBackingUp": {"forBackup"},
+		"ExpiredObjects": {"forObjects"}, "ForgetObjects": {"forObjects"}, "AbandonUploads": {"forObjects"}, "RecordOrphans": {"forObjects"},
+		"IsUploading": {"forObjects"}, "CountObjects": {"forObjects"}, "LargeBlobs": {"forObjects"},
+		"AddNamespace": {"forObjects"}, "Namespaces": {"forObjects"}, "AdoptNamespaces": {"forObjects"}, "ClaimListing": {"forObjects"},
 		"collectAhead": {"forCollection"}, "collectOn": {"forCollection"}, "finishErasures": {"forCollection"}, "purgeBlobs": {"forCollection"},
 	}
 	wide := []string{"Stats", "across", "open", "release", "shares"} // who may name the pool itself

@@ -30,6 +30,16 @@ func blobPromises() []promise {
 	}
 }
 
+// RunBlobs runs only the tests of blobs, which need Journal and Blobs.
+func RunBlobs(t *testing.T, open func(t *testing.T) Stores) {
+	if detector {
+		t.Skip("one goroutine at a time: run it without the race detector")
+	}
+	for _, p := range blobPromises() {
+		t.Run(p.name, func(t *testing.T) { p.keep(t, &suite{Stores: open(t), ctx: t.Context()}) })
+	}
+}
+
 func blobsComeBack(t *testing.T, s *suite) {
 	ids := map[string]bool{}
 	for _, n := range blobSizes() {

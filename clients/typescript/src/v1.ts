@@ -6,6 +6,7 @@ export * from "./gen/granary/v1/ask_pb.js";
 export * from "./gen/granary/v1/audit_pb.js";
 export * from "./gen/granary/v1/backup_pb.js";
 export * from "./gen/granary/v1/browse_pb.js";
+export * from "./gen/granary/v1/bucket_pb.js";
 export * from "./gen/granary/v1/check_pb.js";
 export * from "./gen/granary/v1/cluster_pb.js";
 export * from "./gen/granary/v1/config_pb.js";

@@ -40,7 +40,7 @@ func (a *app) backupCreate() *cobra.Command {
 		Short: "Back up a running server or cluster",
 		Long: `Writes a consistent snapshot with every write that was acknowledged before the command started.
 Writes continue meanwhile. FILE is created or replaced only after the backup is complete and its
-checksums match. Use - for standard output. Requires an operator token.`,
+checksums match. Use - for standard output. Requires an operator token.` + bucketHelp,
 		Example: "  granary backup create granary.backup",
 		Args:    exactArgs("FILE"),
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
@@ -49,8 +49,9 @@ checksums match. Use - for standard output. Requires an operator token.`,
 				summary, err = downloadBackup(ctx, s, out, to)
 				return backupFailure(err)
 			}
-			var err error
+			file, err := locateBackup(a.env, args[0])
 			switch info, statErr := os.Stat(args[0]); {
+			case err != nil:
 			case args[0] == "-" && out.tty:
 				return usagef("standard output is a terminal; redirect it or name a file")
 			case args[0] == "-":
@@ -59,7 +60,7 @@ checksums match. Use - for standard output. Requires an operator token.`,
 			case statErr == nil && !info.Mode().IsRegular():
 				return usagef("%s is not a regular file; use - to write to standard output", args[0])
 			default:
-				err = backup.WriteFile(args[0], func(f *os.File) error { return download(f) })
+				err = file.write(ctx, download)
 			}
 			if err != nil {
 				return err
@@ -115,7 +116,7 @@ func (a *app) backupVerify() *cobra.Command {
 		Use:   "verify FILE",
 		Short: "Check a backup and list what it holds",
 		Long: `Reads the whole backup and checks its checksums. It needs no server. With the master key, it also
-checks that the key fits and that nobody has altered the file deliberately. Use - for standard input.`,
+checks that the key fits and that nobody has altered the file deliberately. Use - for standard input.` + bucketHelp,
 		Example: "  granary backup verify granary.backup\n  granary backup verify granary.backup --master-key-file master.key",
 		Args:    exactArgs("FILE"),
 	}
@@ -130,11 +131,15 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 		if err != nil {
 			return backupFailure(err)
 		}
+		file, err := locateBackup(a.env, args[0])
+		if err != nil {
+			return err
+		}
 		var summary *backup.Summary
 		if args[0] == "-" {
 			summary, err = verifyStream(cmd.Context(), a.env.Stdin, keys)
 		} else {
-			summary, err = verifyFile(cmd.Context(), out, args[0], keys)
+			summary, err = verifyFile(cmd.Context(), out, file, keys)
 		}
 		if err != nil {
 			return backupFailure(err)
@@ -147,24 +152,8 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 	return cmd
 }
 
-// readFile calls read with a file's contents, and shows the progress.
-func readFile(out *output, label, path string, read func(io.Reader) error) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }() // read-only
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	bar := out.newByteBar(label, info.Size(), f)
-	defer bar.close()
-	return read(bar)
-}
-
-func verifyFile(ctx context.Context, out *output, path string, keys *sealed.BackupKeyring) (summary *backup.Summary, err error) {
-	err = readFile(out, "verifying", path, func(in io.Reader) error {
+func verifyFile(ctx context.Context, out *output, file backupLocation, keys *sealed.BackupKeyring) (summary *backup.Summary, err error) {
+	err = file.read(ctx, out, "verifying", func(in io.Reader) error {
 		summary, err = verifyStream(ctx, in, keys)
 		return err
 	})

@@ -54,7 +54,7 @@ func (k *keyFlags) keyring(env Env) (keys *sealed.BackupKeyring, err error) {
 
 // restoreOptions are the arguments of granary backup restore.
 type restoreOptions struct {
-	path           string
+	file           backupLocation
 	key            *keyFlags
 	keys           *sealed.BackupKeyring // nil if no key is given
 	data, store    string
@@ -75,7 +75,7 @@ With --tenant or --kb, restores only that into a running server. This needs an o
 the master key only for another target tenant, or if the server does not have it. Nothing is
 overwritten: if the name is in use, choose another with --as.
 
-A restore brings back data that was erased and API keys that were revoked after the backup.`,
+A restore brings back data that was erased and API keys that were revoked after the backup.` + bucketHelp,
 		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
   granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
   granary backup restore granary.backup --tenant acme
@@ -91,10 +91,13 @@ A restore brings back data that was erased and API keys that were revoked after 
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if o.path = args[0]; data.Changed {
+		if o.file, err = locateBackup(a.env, args[0]); err != nil {
+			return err
+		}
+		if data.Changed {
 			o.data = a.flags.dataDir
 		}
-		if info, err := os.Stat(o.path); o.path == "-" || err == nil && !info.Mode().IsRegular() {
+		if info, err := os.Stat(args[0]); args[0] == "-" || err == nil && !info.Mode().IsRegular() {
 			return usagef("FILE must be a regular file, because it is read twice")
 		}
 		if o.keys, err = o.key.keyring(a.env); err != nil {
@@ -140,11 +143,11 @@ func (a *app) restoreAll(ctx context.Context, o *restoreOptions) error {
 	if err != nil {
 		return err
 	}
-	summary, err := verifyFile(ctx, out, o.path, o.keys)
+	summary, err := verifyFile(ctx, out, o.file, o.keys)
 	if err != nil {
 		return err
 	}
-	err = readFile(out, "restoring", o.path, func(in io.Reader) error {
+	err = o.file.read(ctx, out, "restoring", func(in io.Reader) error {
 		r, err := backup.NewReader(in)
 		if err != nil {
 			return err
@@ -177,6 +180,9 @@ func (o *restoreOptions) finish(out *output, summary *backup.Summary) error {
 		out.notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
 	out.notef("webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume")
+	if summary.Bucket {
+		out.notef("all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket")
+	}
 	if summary.Qdrant {
 		out.notef("Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair")
 	}

@@ -20,7 +20,7 @@ func restorePart(ctx context.Context, s *session, out *output, o *restoreOptions
 	if o.store != "" {
 		return usagef("--tenant and --kb restore into a running server; name it with --server, not --store")
 	}
-	summary, err := verifyFile(ctx, out, o.path, o.keys)
+	summary, err := verifyFile(ctx, out, o.file, o.keys)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func restorePart(ctx context.Context, s *session, out *output, o *restoreOptions
 		return err
 	}
 	var res *granaryv1.RestoreBackupResponse
-	err = readFile(out, "uploading", o.path, func(in io.Reader) error {
+	err = o.file.read(ctx, out, "uploading", func(in io.Reader) error {
 		r, err := backup.NewReader(in)
 		if err == nil {
 			r.Expect(summary)
@@ -49,7 +49,7 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 			found = append(found, t.ID)
 		}
 	}
-	hint := []string{"list its contents with: granary backup verify " + o.path}
+	hint := []string{"list its contents with: granary backup verify " + o.file.name}
 	switch {
 	case len(found) > 1:
 		return nil, usagef("%d tenants in the backup have a knowledge base %q; choose one with --tenant", len(found), name)

@@ -83,6 +83,7 @@ type session struct {
 	admin   granaryv1connect.TenantAdminServiceClient
 	hooks   granaryv1connect.WebhookServiceClient
 	backups granaryv1connect.BackupServiceClient
+	bucket  granaryv1connect.BucketServiceClient
 }
 
 // clientRun is the body of a client command.
@@ -164,6 +165,7 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	s.rules = granaryv1connect.NewAccessRuleServiceClient(client)
 	s.groups = granaryv1connect.NewGroupServiceClient(client)
 	s.admin = granaryv1connect.NewTenantAdminServiceClient(client)
+	s.bucket = granaryv1connect.NewBucketServiceClient(client)
 	s.backups = granaryv1connect.NewBackupServiceClient(client)
 	s.hooks = granaryv1connect.NewWebhookServiceClient(client)
 	return s, nil

@@ -34,7 +34,7 @@ whole cluster. These commands require an operator token ("granary token issue --
 	}), operatorCredential())
 	cmd.AddCommand(a.clusterNodes(), a.clusterView(), a.clusterPlacement(), a.clusterActivations(), a.clusterHealth(), a.clusterAdvise(), a.clusterReport(), a.clusterUpgrade(), a.clusterScalingPlan(), a.clusterScalingBacktest(),
 		a.clusterDrain(), a.clusterRelocate(), a.clusterRebalance(), a.clusterDeadLetters(), a.clusterRetry(),
-		a.clusterResume(), a.clusterAcknowledgeRewind(), a.clusterCache(), a.clusterKeys())
+		a.clusterResume(), a.clusterAcknowledgeRewind(), a.clusterCache(), a.clusterKeys(), a.clusterBucket())
 	return cmd
 }
 

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/bucket"
 )
 
 var update = flag.Bool("update", false, "regenerate the tables of docs/reference/metrics.md")
@@ -63,6 +64,7 @@ func gatherAll(t *testing.T) []*dto.MetricFamily {
 	t.Helper()
 	r := whole(t)
 	err := errors.Join(r.Disk(nil), r.Recovery(func() bool { return false }, func() int64 { return 0 }), r.Files("api", func() bool { return false }), r.Certificate("api", time.Now),
+		r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
 		r.Backups(time.Hour, func() backup.Status { return backup.Status{} }),
 		r.Tracing(func() otlp.Stats { return otlp.Stats{} }), r.Usage(func() report.Recent { return report.Recent{} }))
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
@@ -21,7 +22,8 @@ import (
 
 // BackupConfig schedules backups.
 type BackupConfig struct {
-	// Directory receives the backups. Nodes of a cluster may share it. Default: no scheduled backups.
+	// Directory receives the backups: a path, or s3://BUCKET/PREFIX in the store of [BucketConfig].
+	// Nodes of a cluster may share it. Default: no scheduled backups.
 	Directory string `yaml:"directory"`
 	// Every is the interval between backups. Default 24h.
 	Every time.Duration `yaml:"every"`
@@ -61,9 +63,9 @@ const auditShipWait = 2 * time.Second
 // Backup implements gateway.Backups.
 func (b backups) Backup(ctx context.Context, to io.Writer) error {
 	n := b.n
-	source, ok := n.sealed.Inner.(backupSource)
+	source, ok := n.bucket.store.Inner.(backupSource)
 	if !ok {
-		return fmt.Errorf("a store of type %T cannot be backed up", n.sealed.Inner)
+		return fmt.Errorf("a store of type %T cannot be backed up", n.bucket.store.Inner)
 	}
 	e := n.cfg.Encryption
 	h := backup.Header{Created: time.Now().UTC(), ServerVersion: version(), DataFormat: kb.FormatNewest, Store: "postgres", Qdrant: n.cfg.Qdrant.URL != ""}
@@ -71,12 +73,17 @@ func (b backups) Backup(ctx context.Context, to io.Writer) error {
 		h.Store, h.KeyInDataDirectory = "embedded", e.MasterKeyFile == "" && e.KMSURI == "" && len(n.cfg.masterKeys) == 0
 	}
 	b.awaitAuditShipping(ctx)
-	var err error
-	if h.EstimatedBytes, err = source.BackupSize(ctx); err != nil {
+	objects, err := n.bucket.store.Count(ctx)
+	if err == nil {
+		h.EstimatedBytes, err = source.BackupSize(ctx)
+	}
+	if err != nil {
 		return err
 	}
+	h.EstimatedBytes, h.Bucket = h.EstimatedBytes+objects.LiveBytes, objects.Live > 0
 	w, err := backup.NewWriter(to, h)
 	if err == nil {
+		w.OpenPointer = func(part []byte) (io.ReadCloser, error) { return n.bucket.store.OpenPointer(ctx, part) }
 		err = source.Backup(ctx, w)
 	}
 	if errors.Is(err, postgres.ErrBackupNewerSchema) {
@@ -119,7 +126,15 @@ func (n *Node) startBackups(context.Context) error {
 	if c.Directory == "" {
 		return nil
 	}
-	s := &backup.Schedule{Directory: backup.Directory{Path: c.Directory, StoreID: n.sealed.ID()}, Every: c.Every, Keep: c.Keep,
+	var to backup.Destination = backup.Directory{Path: c.Directory, StoreID: n.sealed.ID()}
+	if name, prefix, ok := s3.ParseURL(c.Directory); ok {
+		client, err := n.openBucket(name, prefix, "backups")
+		if err != nil {
+			return err
+		}
+		to = backup.Bucket{Client: client, StoreID: n.sealed.ID()}
+	}
+	s := &backup.Schedule{Directory: to, Every: c.Every, Keep: c.Keep,
 		Write: backups{n}.Backup, Verify: backups{n}.verify, Paused: n.pause.isPaused, Logger: n.log}
 	n.beside("backups", s.Run)
 	return n.metrics.Backups(c.Every, s.Status)

@@ -91,8 +91,9 @@ type Config struct {
 	Cluster        ClusterConfig  `yaml:"cluster"`
 	Metrics        MetricsConfig  `yaml:"metrics"`
 	Tracing        TracingConfig  `yaml:"tracing"`
+	Bucket         BucketConfig   `yaml:"bucket"`
 	Backup         BackupConfig   `yaml:"backup"`
-	// Breakers by service (cache, database, external_api, vector_store) or service:operation.
+	// Breakers by service (bucket, cache, database, external_api, vector_store) or service:operation.
 	Breakers map[string]BreakerConfig `yaml:"breakers"`
 	// Encryption of everything that is stored. It is always on.
 	Encryption EncryptionConfig `yaml:"encryption"`
@@ -283,7 +284,7 @@ func (c Config) Complete() (Completed, error) {
 	out.defaultBounds()
 	out.defaultRedis()
 	out.defaultCluster()
-	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkOCR(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkBackup(), out.checkEncryption())
+	return out, errors.Join(out.checkBasics(), out.checkFetch(), out.checkAudit(), out.checkMetrics(), out.checkTracing(), out.checkEmbedding(), out.checkQdrant(), out.checkRerank(), out.checkOCR(), out.checkAnswers(), out.checkMemory(), out.checkCache(), out.checkRedis(), out.checkBreakers(), out.checkCluster(), out.checkBackup(), out.checkBucket(), out.checkEncryption())
 }
 
 // defaultBounds fills times and sizes. How many parser processes there are, and how large, is

@@ -193,6 +193,12 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 			&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: emptyTenantArchive()}},
 		}
 	},
+	"GetBucket": one(func(*matrix) proto.Message { return &granaryv1.GetBucketRequest{} }),
+	"MoveSources": one(func(*matrix) proto.Message {
+		return &granaryv1.MoveSourcesRequest{Target: granaryv1.SourceLocation_SOURCE_LOCATION_DATABASE}
+	}),
+	"SweepBucket":  one(func(*matrix) proto.Message { return &granaryv1.SweepBucketRequest{} }),
+	"AdoptBucket":  one(func(*matrix) proto.Message { return &granaryv1.AdoptBucketRequest{} }),
 	"StreamBackup": one(func(*matrix) proto.Message { return &granaryv1.StreamBackupRequest{} }),
 	"RestoreBackup": one(func(*matrix) proto.Message { // an operator gets as far as MASTER_KEY_MISSING
 		return &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: &granaryv1.RestoreBackupSpec{SourceTenant: "acme", MasterKey: "none"}}}

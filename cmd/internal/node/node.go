@@ -56,8 +56,9 @@ type Node struct {
 	spans    *otlp.Sender    // nil: there are no traces
 	tracer   *tracing.Tracer // nil: the same
 	store    store
-	sealed   *sealed.Store         // the store, as what encrypts
-	database *postgres.Store       // what is below it, when it is shared
+	sealed   *sealed.Store   // the store, as what encrypts
+	database *postgres.Store // what is below it, when it is shared
+	bucket   sourceBucket
 	full     func() bool           // the disk of the store is; nil when that is another machine's
 	shrink   func(context.Context) // empties the store's caches; nil likewise
 	cluster  *cluster.Node
@@ -126,7 +127,7 @@ func Start(ctx context.Context, cfg Completed, logs io.Writer) (*Node, error) {
 func (n *Node) startParts(ctx context.Context) error {
 	ctx, n.cancelStart = context.WithCancel(ctx)
 	n.push("start", func(context.Context) error { n.cancelStart(); return nil })
-	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.pullModel, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.startBackups, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
+	for _, step := range []func(context.Context) error{n.tryPorts, n.listen, n.startMetrics, n.startTracing, n.pullModel, n.startBreakers, n.startCache, n.openStore, n.claimDatabase, n.openPause, n.startBucket, n.startRedis, n.openAudit, n.newUsage, n.startGrains, n.startRecoveries, n.awaitTakeover, n.startBackups, n.writeDevTokens, n.startGateway, n.startUsage, n.armLeave} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -347,7 +348,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Config{Answers: answers, Conversations: n.store, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
+	n.gateway, err = gateway.New(gateway.Config{Answers: answers, Conversations: n.store, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Bucket: n.bucket, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
 		MultiSearcher:    n.grains.MultiSearcher(),
 		CheckScopeFilter: checkScopeFilter, AccessTimeout: n.cfg.Doubles.AccessTimeout, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },

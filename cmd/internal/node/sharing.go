@@ -15,9 +15,9 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
-	"granary.dev/granary/storage/sealed"
 )
 
 // store is everything durable of a node.
@@ -42,8 +42,12 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err = n.checkAbandonedStore(ctx, inner); err == nil {
-		n.sealed, err = n.seal(ctx, inner)
+	decorated, err := n.withBucket(inner)
+	if err == nil {
+		err = n.checkAbandonedStore(ctx, inner)
+	}
+	if err == nil {
+		n.sealed, err = n.seal(ctx, decorated)
 	}
 	if err != nil {
 		return errors.Join(err, inner.Close())
@@ -60,7 +64,7 @@ func (n *Node) openStore(ctx context.Context) error {
 }
 
 // openInner opens what encryption stands before.
-func (n *Node) openInner(ctx context.Context) (sealed.Inner, error) {
+func (n *Node) openInner(ctx context.Context) (bucket.Inner, error) {
 	if !n.cfg.shared() {
 		own, err := embedded.Open(ctx, embedded.Config{Dir: n.cfg.Data, Logger: n.log})
 		if err != nil {

@@ -35,6 +35,7 @@ type Clients struct {
 	Archives  granaryv1connect.ArchiveServiceClient
 	Erasures  granaryv1connect.ErasureServiceClient
 	Cluster   granaryv1connect.ClusterServiceClient
+	Bucket    granaryv1connect.BucketServiceClient
 	Backups   granaryv1connect.BackupServiceClient
 	Keys      granaryv1connect.EncryptionServiceClient
 	Admin     granaryv1connect.TenantAdminServiceClient // of all tenants, for operators
@@ -67,6 +68,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Archives:  granaryv1connect.NewArchiveServiceClient(client),
 		Erasures:  granaryv1connect.NewErasureServiceClient(client),
 		Cluster:   granaryv1connect.NewClusterServiceClient(client),
+		Bucket:    granaryv1connect.NewBucketServiceClient(client),
 		Backups:   granaryv1connect.NewBackupServiceClient(client),
 		Keys:      granaryv1connect.NewEncryptionServiceClient(client),
 		Admin:     granaryv1connect.NewTenantAdminServiceClient(client),

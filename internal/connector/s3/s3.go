@@ -1,31 +1,20 @@
 // Package s3 reads a bucket of Amazon S3 or a compatible store. An object's id is its key, and its ETag is
 // the fingerprint.
-//
-// Only the request signer of minio-go is used. Its client takes any XML document for an empty listing
-// and ignores Retry-After.
 package s3
 
 import (
-	"cmp"
 	"context"
-	"encoding/xml"
 	"errors"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
-
-	"github.com/minio/minio-go/v7/pkg/s3utils"
-	"github.com/minio/minio-go/v7/pkg/signer"
 
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/connector/internal/filepaths"
 	"granary.dev/granary/internal/connector/internal/httpapi"
+	"granary.dev/granary/internal/s3"
 )
-
-// emptySHA256 is the hash of a request without a body.
-const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 // Type declares the connector.
 func Type() connector.Type {
@@ -57,27 +46,21 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	v := cfg.Values
 	endpoint, _ := url.Parse(v["url"]) // Type.Open has validated it
 	switch {
-	case s3utils.CheckValidBucketName(v["bucket"]) != nil:
+	case !s3.IsBucketName(v["bucket"]):
 		return nil, connector.SettingErrorf(connector.InvalidSetting, "bucket", "bucket must be a bucket's name, without s3:// or a path; put a path into folder")
 	case (v["access_key_id"] == "") != (v["secret_access_key"] == ""):
 		return nil, connector.SettingErrorf(connector.InvalidSetting, "secret_access_key", "set both access_key_id and secret_access_key, or neither for a public bucket")
 	case v["link_url"] != "" && !strings.HasPrefix(v["link_url"], "https://") && !strings.HasPrefix(v["link_url"], "http://"):
 		return nil, connector.SettingErrorf(connector.InvalidSetting, "link_url", "link_url must start with https:// or http://")
 	}
-	region := cmp.Or(v["region"], s3utils.GetRegionFromURL(*endpoint), "us-east-1")
-	if v["addressing"] == "virtual" || v["addressing"] == "auto" && s3utils.IsVirtualHostSupported(*endpoint, v["bucket"]) {
-		endpoint.Host = v["bucket"] + "." + endpoint.Host
-	} else {
-		endpoint = endpoint.JoinPath(v["bucket"])
-	}
-	api, err := httpapi.New(cfg, endpoint.String())
+	bucket := s3.Locate(*endpoint, v["bucket"], v["region"], v["addressing"])
+	api, err := httpapi.New(cfg, bucket.URL.String())
 	if err != nil {
 		return nil, err
 	}
 	api.Classify = classify
 	api.Sign = func(req *http.Request) {
-		req.Header.Set("X-Amz-Content-Sha256", emptySHA256)
-		*req = *signer.SignV4(*req, v["access_key_id"], v["secret_access_key"], v["session_token"], region)
+		bucket.Sign(req, s3.Credentials{AccessKeyID: v["access_key_id"], SecretAccessKey: v["secret_access_key"], SessionToken: v["session_token"]})
 	}
 	s := &source{api: api, link: strings.TrimRight(v["link_url"], "/")}
 	if folder := strings.Trim(v["folder"], "/"); folder != "" {
@@ -88,7 +71,9 @@ func open(cfg connector.Config) (connector.Connector, error) {
 
 // Check implements connector.Connector. It reads one object, because listing and reading are separate permissions.
 func (s *source) Check(ctx context.Context) error {
-	p, err := s.readPage(ctx, url.Values{"list-type": {"2"}, "max-keys": {"20"}})
+	query := s3.FirstPage(s.prefix)
+	query.Set("max-keys", "20")
+	p, err := s.readPage(ctx, query)
 	if err != nil {
 		return httpapi.Explain(err, connector.MissingScope, "access_key_id", "the key may not list the bucket; allow s3:ListBucket on it")
 	}
@@ -110,44 +95,20 @@ func (s *source) Check(ctx context.Context) error {
 	return nil
 }
 
-// page is a response of ListObjects, in either version.
-type page struct {
-	XMLName               xml.Name `xml:"ListBucketResult"`
-	IsTruncated           bool
-	NextContinuationToken string
-	EncodingType          string
-	Contents              []object
-}
-
-type object struct {
-	Key, ETag, LastModified string
-	Size                    int64
-}
-
-func (s *source) readPage(ctx context.Context, query url.Values) (p page, err error) {
-	query.Set("prefix", s.prefix)
-	query.Set("encoding-type", "url")
+func (s *source) readPage(ctx context.Context, query url.Values) (p s3.Page, err error) {
 	data, err := s.api.Read(ctx, httpapi.Request{URL: "/", Query: query})
 	if err != nil {
 		return p, err
 	}
-	if err := xml.Unmarshal(data, &p); err != nil {
+	if p, err = s3.ParsePage(data); err != nil {
 		return p, httpapi.Malformed(err)
-	}
-	for i := range p.Contents {
-		if p.EncodingType != "url" { // many stores ignore the parameter
-			break
-		}
-		if p.Contents[i].Key, err = url.QueryUnescape(p.Contents[i].Key); err != nil {
-			return p, httpapi.Malformed(err)
-		}
 	}
 	return p, nil
 }
 
 // List implements connector.Connector.
 func (s *source) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
-	query, pages := url.Values{"list-type": {"2"}}, httpapi.Pages{}
+	query, pages := s3.FirstPage(s.prefix), httpapi.Pages{}
 	for {
 		p, err := s.readPage(ctx, query)
 		if err != nil {
@@ -160,15 +121,11 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 				}
 			}
 		}
-		switch {
-		case !p.IsTruncated:
+		if query, err = p.NextPage(s.prefix); err != nil {
+			return "", httpapi.Malformed(err)
+		}
+		if query == nil {
 			return "", nil
-		case p.NextContinuationToken != "":
-			query = url.Values{"list-type": {"2"}, "continuation-token": {p.NextContinuationToken}}
-		case len(p.Contents) > 0: // the store has only the first version of the listing
-			query = url.Values{"marker": {p.Contents[len(p.Contents)-1].Key}}
-		default:
-			return "", httpapi.Malformed(nil)
 		}
 		if err := pages.Visit(query.Encode()); err != nil {
 			return "", err
@@ -177,14 +134,13 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 }
 
 // item converts an object, unless it is a folder's marker or a skipped file.
-func (s *source) item(o object) (connector.Item, bool) {
+func (s *source) item(o s3.Object) (connector.Item, bool) {
 	name, below := strings.CutPrefix(o.Key, s.prefix)
 	if !below || name == "" || strings.HasSuffix(name, "/") || strings.HasSuffix(name, "_$folder$") || filepaths.Skips(name) {
 		return connector.Item{}, false
 	}
 	item := connector.Item{ID: filepaths.ID(o.Key), Path: filepaths.Display(strings.TrimLeft(name, "/")), Ref: o.Key, Size: o.Size,
-		Fingerprint: strings.Trim(o.ETag, `"`)}
-	item.Modified, _ = time.Parse(time.RFC3339, o.LastModified) // zero means unknown
+		Fingerprint: strings.Trim(o.ETag, `"`), Modified: o.Modified()}
 	if item.Fingerprint == "" {
 		item.Fingerprint = o.LastModified
 	}
@@ -196,7 +152,7 @@ func (s *source) item(o object) (connector.Item, bool) {
 
 // Fetch implements connector.Connector.
 func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser, error) {
-	body, err := s.api.Open(ctx, httpapi.Request{URL: "/" + s3utils.EncodePath(item.Ref)})
+	body, err := s.api.Open(ctx, httpapi.Request{URL: s3.KeyPath(item.Ref)})
 	if e, ok := errors.AsType[*connector.Error](err); ok && e.Setting == "bucket" {
 		return nil, err
 	}

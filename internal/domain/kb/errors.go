@@ -39,6 +39,8 @@ const (
 	ReasonGenerationState       = "GENERATION_STATE"
 	ReasonDocumentLimit         = "DOCUMENT_LIMIT"
 	ReasonStorageLimit          = "STORAGE_LIMIT"
+	ReasonBucketUnavailable     = "BUCKET_UNAVAILABLE"
+	ReasonBucketNotConfigured   = "BUCKET_NOT_CONFIGURED"
 	ReasonStoreFull             = "STORE_FULL"
 	ReasonConcurrencyLimit      = "CONCURRENCY_LIMIT"
 	ReasonCallLimit             = "API_CALL_LIMIT"
@@ -125,6 +127,12 @@ const (
 func StoreFullError() *Error {
 	return Errorf(CodeResourceExhausted, ReasonStoreFull, "The server's disk is full, so writes are rejected. Reads, searches and deletes still work. Delete documents "+
 		"or free up disk space, and writes resume automatically.")
+}
+
+// BucketUnavailableError returns the error for a source file that cannot be written to or read from the bucket.
+func BucketUnavailableError() *Error {
+	return Errorf(CodeUnavailable, ReasonBucketUnavailable, "The object storage for source files is unavailable, and nothing was changed. Searches still work. Retry later.").
+		After(2 * time.Second)
 }
 
 // FieldViolation names a field that is wrong, and why.

@@ -1135,6 +1135,39 @@ class BackupService:
         return await self._connection.send("granary.v1.BackupService/RestoreBackup", requests, v1.RestoreBackupResponse, timeout)
 
 
+class BucketService:
+    """Manages the S3-compatible bucket that stores source files. Requires an operator credential. Works
+    on any node and on a standalone server.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    async def get_bucket(self, request: v1.GetBucketRequest | None = None, *, timeout: float | None = None) -> v1.GetBucketResponse:
+        """Checks the bucket and counts its objects."""
+        return await self._connection.call("granary.v1.BucketService/GetBucket", request or v1.GetBucketRequest(), v1.GetBucketResponse, timeout)
+
+    def move_sources(self, request: v1.MoveSourcesRequest, *, silence: float | None = None) -> AsyncGenerator[v1.MoveSourcesResponse, None]:
+        """Moves existing source files to the bucket or back to the database, without downtime. Streams its
+        progress every second. After an interruption, call it again: moved files are skipped. Errors:
+        FAILED_PRECONDITION (BUCKET_NOT_CONFIGURED, UPGRADE_UNFINISHED), UNAVAILABLE (BUCKET_UNAVAILABLE).
+        """
+        return self._connection.receive("granary.v1.BucketService/MoveSources", request, v1.MoveSourcesResponse, silence)
+
+    def sweep_bucket(self, request: v1.SweepBucketRequest, *, silence: float | None = None) -> AsyncGenerator[v1.SweepBucketResponse, None]:
+        """Deletes the objects of deleted files, orphaned objects and unfinished multipart uploads. The
+        server also does this on a schedule. Streams its progress every second. Errors: UNAVAILABLE
+        (BUCKET_UNAVAILABLE; UNAVAILABLE during a backup).
+        """
+        return self._connection.receive("granary.v1.BucketService/SweepBucket", request, v1.SweepBucketResponse, silence)
+
+    async def adopt_bucket(self, request: v1.AdoptBucketRequest | None = None, *, timeout: float | None = None) -> v1.AdoptBucketResponse:
+        """Lets a copy of a cluster delete the objects that the original wrote. Call it only if the original
+        will never run again.
+        """
+        return await self._connection.call("granary.v1.BucketService/AdoptBucket", request or v1.AdoptBucketRequest(), v1.AdoptBucketResponse, timeout)
+
+
 class EncryptionService:
     """Manages the keys for encryption at rest. Key material is never returned. Requires an operator
     credential. Works on any node and on a standalone server.
@@ -1232,6 +1265,7 @@ class Services:
         self.audit = AuditService(connection)
         self.audit_admin = AuditAdminService(connection)
         self.backup = BackupService(connection)
+        self.bucket = BucketService(connection)
         self.encryption = EncryptionService(connection)
         self.erasure = ErasureService(connection)
         self.erasure_admin = ErasureAdminService(connection)

@@ -27,6 +27,7 @@ from .archive import Compression, ExportKnowledgeBaseRequest, ExportKnowledgeBas
 from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd
 from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsRequest, ListAuditEventsResponse, AuditEvent, ExportAuditRequest, ExportTenantAuditRequest, ExportAuditResponse, GetCheckpointRequest, GetTenantCheckpointRequest, GetCheckpointResponse, VerifyAuditRequest, VerifyTenantAuditRequest, VerifyAuditResponse, AuditReport, AuditProblem, AuditErasure
 from .backup import StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
+from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
 from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
 
@@ -466,6 +467,15 @@ __all__ = [
     "RestoreBackupRequest",
     "RestoredKnowledgeBase",
     "RestoreBackupResponse",
+    "SourceLocation",
+    "GetBucketRequest",
+    "GetBucketResponse",
+    "MoveSourcesRequest",
+    "MoveSourcesResponse",
+    "SweepBucketRequest",
+    "SweepBucketResponse",
+    "AdoptBucketRequest",
+    "AdoptBucketResponse",
     "TenantKeys",
     "ListKeysRequest",
     "ListKeysResponse",

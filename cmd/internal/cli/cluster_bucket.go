@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func (a *app) clusterBucket() *cobra.Command {
+	cmd := a.group(&cobra.Command{
+		Use:   "bucket",
+		Short: "Manage the S3 bucket that stores source files",
+		Long: `With the bucket settings, the server stores large source files in an S3-compatible bucket instead of
+its database. These commands work on a cluster and on a standalone server.`,
+		Example: `  granary cluster bucket status
+  granary cluster bucket move --to bucket`,
+	})
+	cmd.AddCommand(a.bucketStatus(), a.bucketMove(), a.bucketSweep(), a.bucketAdopt())
+	return cmd
+}
+
+func (a *app) bucketStatus() *cobra.Command {
+	return &cobra.Command{
+		Use:     "status",
+		Short:   "Check the bucket and count its objects",
+		Long:    `Checks that the server can write, read, list and delete, and warns if the bucket would keep erased data.`,
+		Example: `  granary cluster bucket status`,
+		Args:    cobra.NoArgs,
+		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
+			res, err := call(ctx, s, s.bucket.GetBucket, &granaryv1.GetBucketRequest{})
+			return out.show(res, err, func() error { return out.bucketStatus(res) })
+		}),
+	}
+}
+
+func (o *output) bucketStatus(b *granaryv1.GetBucketResponse) error {
+	if b.GetLocation() == "" && b.GetProblem() == "" {
+		return o.printf("no bucket is configured; all source files are in the database\n")
+	}
+	state, uploads := "available", "database"
+	if b.GetProblem() != "" {
+		state = "unavailable: " + oneLine(b.GetProblem())
+	}
+	if b.GetReceivesUploads() {
+		uploads = "bucket"
+	}
+	err := o.printf("bucket:     %s\nstate:      %s\nuploads to: %s\nfiles:      %d (%s)\nuploading:  %d\nto delete:  %d\n",
+		dash(oneLine(b.GetLocation())), state, uploads, b.GetObjectCount(), o.bytesText(b.GetObjectBytes()), b.GetUploadingCount(), b.GetDeletedCount())
+	if n := b.GetInheritedCount(); n > 0 {
+		err = errors.Join(err, o.printf("inherited:  %d\n", n))
+	}
+	for _, warning := range b.GetWarnings() {
+		err = errors.Join(err, o.printf("warning:    %s\n", oneLine(warning)))
+	}
+	return err
+}
+
+func (a *app) bucketMove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "move",
+		Short: "Move existing source files to the bucket, or back",
+		Long: `Moves the source files of all tenants without downtime, and shows the progress. Files up to
+bucket.min_bytes stay in the database. You can interrupt the command and run it again. Before moving
+back, set bucket.uploads to database on all nodes, so that no new files go to the bucket.`,
+		Example: `  granary cluster bucket move --to bucket
+  granary cluster bucket move --to database`,
+		Args: cobra.NoArgs,
+	}
+	to := cmd.Flags().String("to", "", "where to move the files: bucket or database (required)")
+	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
+		target, ok := map[string]granaryv1.SourceLocation{"bucket": granaryv1.SourceLocation_SOURCE_LOCATION_BUCKET,
+			"database": granaryv1.SourceLocation_SOURCE_LOCATION_DATABASE}[*to]
+		if !ok {
+			return usagef("--to must be bucket or database")
+		}
+		stream, err := s.bucket.MoveSources(ctx, &granaryv1.MoveSourcesRequest{Target: target})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = stream.Close() }()
+		describe := func(p *granaryv1.MoveSourcesResponse) string {
+			return fmt.Sprintf("%d of %d files checked, %d moved to the %s (%s)", p.GetCheckedCount(), max(p.GetTotalCount(), p.GetCheckedCount()),
+				p.GetMovedCount(), *to, out.bytesText(p.GetMovedBytes()))
+		}
+		res, err := followProgress(out, stream.Receive, describe)
+		if err := out.show(res, err, func() error { return out.printf("%s\n", describe(res)) }); err != nil || res.GetDamagedCount() == 0 {
+			return err
+		}
+		return fmt.Errorf("%d damaged files were not moved; see the server log", res.GetDamagedCount())
+	})
+	return cmd
+}
+
+// followProgress prints each message of a stream except the last to standard error, and returns the last.
+func followProgress[T any](out *output, receive func() (*T, error), describe func(*T) string) (last *T, err error) {
+	for first := true; ; first = false {
+		next, err := receive()
+		if errors.Is(err, io.EOF) {
+			return last, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if last = next; !first && !out.json { // a short job has only its result
+			out.notef("%s", describe(next))
+		}
+	}
+}
+
+func (a *app) bucketSweep() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "sweep",
+		Short: "Delete objects that no source file needs",
+		Long: `Deletes the objects of replaced files and orphaned objects once bucket.keep_deleted has passed, and
+aborts interrupted uploads after a day. The server also does this on a schedule.
+
+With --now, it does not wait. Uploads in progress fail with a retryable error, and a database that is
+later restored to an earlier time lacks the deleted objects.`,
+		Example: `  granary cluster bucket sweep`,
+		Args:    cobra.NoArgs,
+	}
+	now := cmd.Flags().Bool("now", false, "ignore bucket.keep_deleted, and abort all unfinished uploads")
+	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
+		stream, err := s.bucket.SweepBucket(ctx, &granaryv1.SweepBucketRequest{Immediately: *now})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = stream.Close() }()
+		describe := func(p *granaryv1.SweepBucketResponse) string {
+			return fmt.Sprintf("%d objects listed, %d orphans found, %d objects deleted, %d multipart uploads aborted",
+				p.GetListedCount(), p.GetOrphanCount(), p.GetDeletedCount(), p.GetAbortedCount())
+		}
+		res, err := followProgress(out, stream.Receive, describe)
+		return out.show(res, err, func() error { return out.printf("%s\n", describe(res)) })
+	})
+	return cmd
+}
+
+func (a *app) bucketAdopt() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "adopt",
+		Short: "Let a copy of a cluster delete the original's objects",
+		Long: `A copy of the database or data directory reads the original's objects, but never deletes them, so
+their erasures wait. Run this when the copy replaces the original for good. If the original runs
+again afterwards, it loses source files.`,
+		Example: `  granary cluster bucket adopt`,
+		Args:    cobra.NoArgs,
+	}
+	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
+	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
+		if !*yes {
+			if err := a.confirm(ctx, "Take over the original's objects? The original must never run again."); err != nil {
+				return err
+			}
+		}
+		res, err := call(ctx, s, s.bucket.AdoptBucket, &granaryv1.AdoptBucketRequest{})
+		return out.show(res, err, func() error { return out.printf("%d objects adopted\n", res.GetAdoptedCount()) })
+	})
+	return cmd
+}

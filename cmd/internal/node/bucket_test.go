@@ -1,0 +1,116 @@
+package node_test
+
+import (
+	"bytes"
+	"encoding/base64"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/s3"
+	"granary.dev/granary/internal/s3/s3test"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// bucketWorld is a backupWorld whose servers have a bucket.
+type bucketWorld struct {
+	*backupWorld
+	server *s3test.Server
+	client *s3.Client
+}
+
+func (w bucketWorld) configureBucket(c *node.Config) {
+	c.Bucket = node.BucketConfig{URL: w.server.URL, Name: s3test.Bucket, MinBytes: 4096,
+		AccessKeyIDFile: w.writeFile([]byte("id")), SecretAccessKeyFile: w.writeFile([]byte("secret"))}
+}
+
+// expectOutput runs the command line as the operator of s.
+func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...string) {
+	w.Helper()
+	env := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_OPERATOR_TOKEN": s.Operator.Token,
+		s3.EnvURL: w.server.URL, s3.EnvAccessKeyID: "id", s3.EnvSecretAccessKey: "secret"}
+	var out bytes.Buffer
+	root := cli.Root(cli.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, IsTerminal: func(any) bool { return false }})
+	root.SetArgs(args)
+	if code := cli.Execute(w.Context(), root); code != 0 || !strings.Contains(out.String(), want) {
+		w.Fatalf("%v: exit code %d, want %q in: %s", args, code, want, &out)
+	}
+}
+
+func (w bucketWorld) expectObjects(n int) {
+	w.Helper()
+	if keys := slices.DeleteFunc(s3test.Keys(w, w.client, "sources/"), func(k string) bool { return uuid.Validate(path.Base(k)) != nil }); len(keys) != n {
+		w.Fatalf("the bucket has the objects %q, want %d", keys, n)
+	}
+}
+
+// page returns a web page that is too large for the database, but has little text.
+func (w bucketWorld) page(text string) string {
+	return "<!doctype html><html><body><p>" + text + "</p><!-- " + base64.StdEncoding.EncodeToString(w.large[:6000]) + " --></body></html>"
+}
+
+func (w bucketWorld) add(s *nodetest.Server, text string) (string, error) {
+	res, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "farm", MediaType: "text/html"},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: w.page(text)}})
+	return res.GetDocument().GetName(), err
+}
+
+func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
+	t.Parallel()
+	w := bucketWorld{backupWorld: newBackupWorld(t), server: s3test.Start(t)}
+	w.client = s3test.Client(t, w.server.URL, "")
+	s := w.start("", w.configureBucket)
+	s.CreateKB(t, "farm")
+	silo, err := w.add(s, "The silo holds barley.")
+	w.must(nil, err)
+	s.Settle(t, silo)
+	w.expectObjects(1)
+	w.expectOutput(s, "1 moved to the database", "cluster", "bucket", "move", "--to", "database")
+	w.expectOutput(s, "1 objects deleted", "cluster", "bucket", "sweep", "--now")
+	w.expectOutput(s, "1 moved to the bucket", "cluster", "bucket", "move", "--to", "bucket")
+	w.expectOutput(s, "the backup is complete", "backup", "create", "s3://granary/backups/monday")
+	w.expectOutput(s, "knowledgeBases/restored", "backup", "restore", "s3://granary/backups/monday", "--kb", "farm", "--as", "restored", "--json")
+	w.expectObjects(2)
+
+	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method != http.MethodPut {
+			s3test.Fail(http.StatusForbidden, "AccessDenied")(out, r, next)
+			return
+		}
+		next.ServeHTTP(out, r)
+	})
+	waiting, err := w.add(s, "The barn holds hay.")
+	w.must(nil, err)
+	nodetest.Await(t, "the document waits for the bucket", func() bool {
+		res, err := s.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: waiting})
+		return err == nil && res.GetDocument().GetError().GetReason() == "BUCKET_UNAVAILABLE" && !nodetest.Terminal(res.GetDocument().GetState())
+	})
+	w.server.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
+	if _, err := w.add(s, "The mill grinds rye."); reason(t, err) != "BUCKET_UNAVAILABLE" || !nodetest.Finds(t, s.Clients, "farm", "barley", silo) {
+		t.Errorf("during an outage, the search found nothing, or the upload ended with: %v", err)
+	}
+	w.expectOutput(s, "403 AccessDenied", "cluster", "bucket", "status")
+	w.server.SetHook(nil)
+
+	s.Stop()
+	copied := filepath.Join(t.TempDir(), "copy")
+	w.must(nil, os.CopyFS(copied, os.DirFS(s.Data)))
+	s = w.start(copied, w.configureBucket)
+	if got := string(w.download(s.Clients, silo, 1)); got != w.page("The silo holds barley.") {
+		t.Errorf("the copy downloads %.80q", got)
+	}
+	w.expectOutput(s, "inherited:  3", "cluster", "bucket", "status")
+	w.expectOutput(s, "3 objects adopted", "cluster", "bucket", "adopt", "--yes")
+	w.must(s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: silo}))
+	w.awaitReceipts(s.Clients, 1)
+	w.expectObjects(2)
+}

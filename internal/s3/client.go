@@ -1,0 +1,264 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/breaker"
+)
+
+const (
+	dialTimeout = 5 * time.Second
+	// idleTimeout ends a request during which no byte moves.
+	idleTimeout = 20 * time.Second
+	// maxResponse bounds a response that is no object, in bytes.
+	maxResponse = 8 << 20
+	// defaultPartSize is the size of a multipart upload's parts. A smaller object takes one request.
+	defaultPartSize = 16 << 20
+)
+
+// Environment variables that the server and the command line read.
+const (
+	EnvURL             = "GRANARY_BUCKET_URL"
+	EnvRegion          = "GRANARY_BUCKET_REGION"
+	EnvAccessKeyID     = "GRANARY_BUCKET_ACCESS_KEY_ID"
+	EnvSecretAccessKey = "GRANARY_BUCKET_SECRET_ACCESS_KEY"
+)
+
+// Config configures a [Client].
+type Config struct {
+	Endpoint, Bucket string
+	Prefix           string // folder of all keys; may be empty
+	Region           string
+	Addressing       string // as for [Locate]; default "auto"
+	CAFile           string // replaces the system's certificate authorities
+	// Credentials is called for each request, so that keys can be rotated.
+	Credentials func() Credentials
+	SpoolDir    string           // for the part that is being uploaded; default: the system's temporary directory
+	PartSize    int64            // default 16 MiB
+	Breaker     *breaker.Breaker // nil: one of its own, without a probe
+}
+
+// Client reads and writes the objects below one prefix. Its keys are relative to that prefix.
+type Client struct {
+	cfg    Config
+	bucket Bucket
+	prefix string
+	http   *http.Client
+}
+
+// ParseURL splits s3://BUCKET/KEY. ok is false for anything else, such as a file's path.
+func ParseURL(s string) (bucket, key string, ok bool) {
+	rest, ok := strings.CutPrefix(s, "s3://")
+	bucket, key, _ = strings.Cut(rest, "/")
+	return bucket, key, ok
+}
+
+// New checks the configuration. It sends no request.
+func New(cfg Config) (*Client, error) {
+	cfg.Addressing, cfg.PartSize = cmp.Or(cfg.Addressing, "auto"), cmp.Or(cfg.PartSize, defaultPartSize)
+	endpoint, err := url.Parse(cfg.Endpoint)
+	prefix := strings.Trim(cfg.Prefix, "/")
+	switch {
+	case err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Hostname() == "" || endpoint.User != nil || strings.ContainsAny(cfg.Endpoint, "?#"):
+		return nil, errors.New("url must be the store's endpoint, such as https://s3.eu-central-1.amazonaws.com")
+	case !IsBucketName(cfg.Bucket):
+		return nil, fmt.Errorf("%q is not a bucket's name", cfg.Bucket)
+	case prefix != "" && slices.ContainsFunc(strings.Split(prefix, "/"), func(s string) bool { return strings.Trim(s, ".") == "" }):
+		return nil, fmt.Errorf("prefix %q must be a path such as granary/production", cfg.Prefix)
+	case !slices.Contains([]string{"auto", "path", "virtual"}, cfg.Addressing):
+		return nil, fmt.Errorf("addressing %q must be auto, path or virtual", cfg.Addressing)
+	}
+	transport, err := newTransport(cfg.CAFile)
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{cfg: cfg, bucket: Locate(*endpoint, cfg.Bucket, cfg.Region, cfg.Addressing), prefix: strings.TrimPrefix(prefix+"/", "/"),
+		http: &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	if cfg.Breaker == nil {
+		cfg.Breaker = breaker.New(breaker.Config{}).For(breaker.Bucket, cfg.Bucket)
+	} else {
+		cfg.Breaker.SetProbe(c.probe)
+	}
+	c.cfg.Breaker = cfg.Breaker.WithRules(breaker.Rules{IsFailure: func(err error) bool { return !IsRejection(err) }})
+	return c, nil
+}
+
+func newTransport(caFile string) (*http.Transport, error) {
+	t := &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 32, IdleConnTimeout: idleTimeout / 2, DisableCompression: true,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return idleConn{conn}, nil
+		}}
+	if caFile == "" {
+		return t, nil
+	}
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		return nil, err
+	}
+	t.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no PEM certificate", caFile)
+	}
+	return t, nil
+}
+
+// idleConn times out when neither direction makes progress. A transfer itself may take any time.
+type idleConn struct{ net.Conn }
+
+func (c idleConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // the read reports a closed connection
+	return c.Conn.Read(p)
+}
+
+func (c idleConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // the write reports a closed connection
+	return c.Conn.Write(p)
+}
+
+// Close closes idle connections.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// URL returns s3://BUCKET/PREFIX/KEY.
+func (c *Client) URL(key string) string {
+	return strings.TrimSuffix("s3://"+c.cfg.Bucket+"/"+c.prefix+key, "/")
+}
+
+// request is one call. An empty key addresses the bucket.
+type request struct {
+	method, key string
+	query       url.Values
+	body        *io.SectionReader
+	md5         []byte
+}
+
+func (r request) withBody(data []byte) request {
+	sum := md5.Sum(data)
+	r.body, r.md5 = io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), sum[:]
+	return r
+}
+
+// send makes one attempt. The caller closes the body of a successful response.
+func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
+	address := strings.TrimSuffix(c.bucket.URL.String(), "/") + "/"
+	if r.key != "" {
+		address += KeyPath(c.prefix + r.key)[1:]
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.URL.RawQuery = strings.ReplaceAll(r.query.Encode(), "+", "%20")
+	if r.body != nil && r.body.Size() > 0 {
+		req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(r.body, 0, r.body.Size())), nil }
+		req.Body, _ = req.GetBody()
+		req.ContentLength = r.body.Size()
+		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(r.md5))
+	}
+	c.bucket.Sign(req, c.cfg.Credentials())
+	resp, err := c.http.Do(req)
+	if err != nil || resp.StatusCode/100 == 2 {
+		return resp, err
+	}
+	data, _ := readBody(resp) // without a body, the status decides
+	return nil, &Error{Status: resp.StatusCode, Code: errorCode(data)}
+}
+
+func readBody(resp *http.Response) ([]byte, error) {
+	defer func() { _ = resp.Body.Close() }() // read-only
+	return io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+}
+
+func errorCode(data []byte) string {
+	var doc struct {
+		XMLName xml.Name `xml:"Error"`
+		Code    string
+	}
+	_ = xml.Unmarshal(data, &doc) // any other document has no code
+	return doc.Code
+}
+
+// call sends a request with retries, and returns the whole response.
+func (c *Client) call(ctx context.Context, r request) (data []byte, header http.Header, err error) {
+	err = c.cfg.Breaker.Retry(ctx, func(ctx context.Context) error {
+		resp, err := c.send(ctx, r) //nolint:bodyclose // readBody closes it
+		if err != nil {
+			return err
+		}
+		header = resp.Header
+		if data, err = readBody(resp); err == nil && errorCode(data) != "" { // a slow operation fails after its status
+			err = &Error{Status: resp.StatusCode, Code: errorCode(data)}
+		}
+		return err
+	})
+	return data, header, err
+}
+
+// callXML is call for a response that must be the given document.
+func (c *Client) callXML(ctx context.Context, r request, into any) error {
+	data, _, err := c.call(ctx, r)
+	if err == nil && xml.Unmarshal(data, into) != nil {
+		return errMalformed
+	}
+	return err
+}
+
+var errMalformed = errors.New("the response is not S3's; check that the URL is the store's S3 endpoint")
+
+func (c *Client) probe(ctx context.Context) error {
+	resp, err := c.send(ctx, request{method: http.MethodGet, key: "probe"})
+	if err == nil {
+		return resp.Body.Close()
+	}
+	if IsRejection(err) {
+		return nil
+	}
+	return err
+}
+
+// Put writes a small object.
+func (c *Client) Put(ctx context.Context, key string, data []byte) error {
+	_, _, err := c.call(ctx, request{method: http.MethodPut, key: key}.withBody(data))
+	return err
+}
+
+// Get opens an object. Its size is -1 if the store does not tell. The reader ends with ctx.
+func (c *Client) Get(ctx context.Context, key string) (body io.ReadCloser, size int64, err error) {
+	err = c.cfg.Breaker.Retry(ctx, func(context.Context) error {
+		resp, err := c.send(ctx, request{method: http.MethodGet, key: key}) //nolint:bodyclose // the caller closes it
+		if err == nil {
+			body, size = resp.Body, resp.ContentLength
+		}
+		return err
+	})
+	return body, size, err
+}
+
+// Delete deletes an object, if it exists.
+func (c *Client) Delete(ctx context.Context, key string) error {
+	_, _, err := c.call(ctx, request{method: http.MethodDelete, key: key})
+	if IsNotFound(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"granary.dev/granary/internal/s3"
+)
+
+// Upload writes a backup to an object, which appears only if write succeeds.
+func Upload(ctx context.Context, client *s3.Client, key string, write func(io.Writer) error) error {
+	w, err := client.NewWriter(ctx, key)
+	if err != nil {
+		return err
+	}
+	if err = write(w); err == nil {
+		err = w.Commit(ctx)
+	}
+	_ = w.Abort() // the first error matters more
+	return err
+}
+
+// Bucket is like [Directory], for a folder of a bucket. Objects cannot be renamed, so a backup counts
+// only once the marker beside it, NAME.partial, is gone.
+type Bucket struct {
+	Client  *s3.Client
+	StoreID string
+}
+
+func (b Bucket) prefix() string { return filePrefix + b.StoreID + "-" }
+
+// String returns the folder's URL.
+func (b Bucket) String() string { return b.Client.URL("") }
+
+// read returns the verified backups, oldest first, and when the marker of each other one was written.
+func (b Bucket) read(ctx context.Context) (files []File, partial map[string]time.Time, err error) {
+	partial = make(map[string]time.Time)
+	err = b.Client.List(ctx, b.prefix(), func(page []s3.Object) error {
+		for _, o := range page {
+			if key, ok := strings.CutSuffix(o.Key, partialSuffix); ok {
+				partial[key] = o.Modified()
+			} else if created, err := time.Parse(timeLayout+fileSuffix, strings.TrimPrefix(o.Key, b.prefix())); err == nil {
+				files = append(files, File{Path: o.Key, Created: created, Bytes: o.Size})
+			}
+		}
+		return nil
+	})
+	files = slices.DeleteFunc(files, func(f File) bool { _, is := partial[f.Path]; return is })
+	slices.SortFunc(files, func(a, b File) int { return a.Created.Compare(b.Created) })
+	return files, partial, err
+}
+
+// List implements [Destination].
+func (b Bucket) List(ctx context.Context, now time.Time) (files []File, busy bool, err error) {
+	files, partial, err := b.read(ctx)
+	for _, written := range partial {
+		busy = busy || now.Sub(written) < activeFor
+	}
+	return files, busy, err
+}
+
+// Add implements [Destination].
+func (b Bucket) Add(ctx context.Context, now time.Time, write func(io.Writer) error, verify func(io.Reader) error) (string, error) {
+	_, partial, err := b.read(ctx)
+	for key, written := range partial {
+		if err == nil && now.Sub(written) > abandonedAfter {
+			err = b.discard(ctx, key)
+		}
+	}
+	key := b.prefix() + now.UTC().Format(timeLayout) + fileSuffix
+	if err == nil {
+		err = b.mark(ctx, key)
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := b.writeAndVerify(ctx, key, write, verify); err != nil {
+		_ = b.discard(ctx, key) // otherwise a later backup does it
+		return "", err
+	}
+	return b.Client.URL(key), b.Client.Delete(ctx, key+partialSuffix)
+}
+
+func (b Bucket) mark(ctx context.Context, key string) error {
+	return b.Client.Put(ctx, key+partialSuffix, []byte("This backup is not complete and verified.\n"))
+}
+
+// writeAndVerify renews the marker meanwhile, so that other nodes see that the backup is running.
+func (b Bucket) writeAndVerify(ctx context.Context, key string, write func(io.Writer) error, verify func(io.Reader) error) error {
+	var renewing sync.WaitGroup
+	done := make(chan struct{})
+	defer renewing.Wait()
+	defer close(done)
+	renewing.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(schedulePoll):
+				_ = b.mark(ctx, key) // at worst, another node starts a backup too
+			}
+		}
+	})
+	if err := Upload(ctx, b.Client, key, write); err != nil {
+		return err
+	}
+	body, _, err := b.Client.Get(ctx, key)
+	if err != nil {
+		return err
+	}
+	return errors.Join(verify(body), body.Close())
+}
+
+// discard removes an unverified backup, its marker last.
+func (b Bucket) discard(ctx context.Context, key string) error {
+	uploads, err := b.Client.Uploads(ctx, key)
+	for _, u := range uploads {
+		err = errors.Join(err, b.Client.AbortUpload(ctx, u))
+	}
+	if s3.IsRejection(err) { // leftover parts must not prevent all later backups
+		err = nil
+	}
+	if err = errors.Join(err, b.Client.Delete(ctx, key)); err != nil {
+		return err
+	}
+	return b.Client.Delete(ctx, key+partialSuffix)
+}
+
+// Prune implements [Destination].
+func (b Bucket) Prune(ctx context.Context, keep int) error {
+	files, _, err := b.read(ctx)
+	if err != nil { // an incomplete listing may lack a marker
+		return err
+	}
+	for _, f := range files[:max(0, len(files)-keep)] {
+		err = errors.Join(err, b.Client.Delete(ctx, f.Path))
+	}
+	return err
+}

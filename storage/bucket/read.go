@@ -1,0 +1,204 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/s3"
+)
+
+const (
+	// recheckBytes is how much a reader gets before it asks whether its object was erased.
+	recheckBytes = 1 << 20
+	// maxResumes is how often a reader reopens its blob after a broken connection or a move.
+	maxResumes = 3
+)
+
+// storedBlob is what the database has of a blob.
+type storedBlob struct {
+	io.Reader // the bytes, unless they are in an object
+	io.Closer
+	info   journal.BlobInfo
+	note   []byte
+	object *journal.Object
+}
+
+func (s *Store) openStored(ctx context.Context, ref journal.BlobRef) (storedBlob, error) {
+	body, info, note, err := s.Inner.OpenSealedBlob(ctx, ref.Tenant, ref.ID)
+	if errors.Is(err, journal.ErrCorrupt) { // a move may have removed its file after its row was read
+		body, info, note, err = s.Inner.OpenSealedBlob(ctx, ref.Tenant, ref.ID)
+	}
+	b := storedBlob{Reader: body, Closer: body, info: info, note: note}
+	if err != nil || note == nil {
+		return b, err
+	}
+	start, err := io.ReadAll(io.LimitReader(body, maxPointer))
+	b.Reader = io.MultiReader(bytes.NewReader(start), body)
+	if err == nil && isPointer(start) {
+		var o journal.Object
+		o, err = decodePointer(start)
+		o.Tenant, o.Blob, b.object = ref.Tenant, ref.ID, &o
+	}
+	if err != nil {
+		_ = body.Close() // read-only
+	}
+	return b, err
+}
+
+// OpenSealedBlob implements journal.SealedStore. The reader survives a move of the blob.
+func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, []byte, error) {
+	open := func(ctx context.Context) (storedBlob, io.ReadCloser, error) {
+		b, err := s.openStored(ctx, journal.BlobRef{Tenant: tenant, ID: id})
+		if err != nil || b.object == nil {
+			return b, b, err
+		}
+		_ = b.Close() // the pointer was read
+		body, err := s.openObject(ctx, *b.object)
+		return b, body, err
+	}
+	b, body, err := open(ctx)
+	if err != nil {
+		return nil, journal.BlobInfo{}, nil, err
+	}
+	return &resumingReader{ReadCloser: body, reopen: func() (io.ReadCloser, error) {
+		_, body, err := open(context.WithoutCancel(ctx))
+		return body, err
+	}}, b.info, b.note, nil
+}
+
+// OpenPointer is for backup.Writer. It returns nil if part is no pointer.
+func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, error) {
+	if !isPointer(part) {
+		return nil, nil
+	}
+	o, err := decodePointer(part)
+	if err != nil {
+		return nil, err
+	}
+	r := &resumingReader{reopen: func() (io.ReadCloser, error) { return s.openObject(ctx, o) }}
+	if r.ReadCloser, err = r.reopen(); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// openObject opens an object. ctx ends the wait for it, but not the reader.
+func (s *Store) openObject(ctx context.Context, o journal.Object) (io.ReadCloser, error) {
+	if s.cfg.Client == nil {
+		return nil, errNoBucket
+	}
+	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+	body, size, err := s.cfg.Client.Get(reading, keyOf(o))
+	if err == nil && (size == o.Size || size < 0) {
+		return &objectReader{s: s, ctx: reading, cancel: cancel, object: o, body: body}, nil
+	}
+	cancel()
+	switch {
+	case err == nil:
+		_ = body.Close() // read-only
+		return nil, fmt.Errorf("%w: object %s has %d bytes instead of %d", journal.ErrCorrupt, s.cfg.Client.URL(keyOf(o)), size, o.Size)
+	case !s3.IsNotFound(err):
+		return nil, storeError(ctx, err)
+	}
+	return nil, s.explainMissing(ctx, o)
+}
+
+// explainMissing tells a lost object from an erased one, and from a wrong bucket.
+func (s *Store) explainMissing(ctx context.Context, o journal.Object) error {
+	if err := errors.Join(s.checkNotErased(ctx, o), s.checkMarker(ctx, o.Namespace)); err != nil {
+		return err
+	}
+	url := s.cfg.Client.URL(keyOf(o))
+	s.cfg.Logger.Error("an object is missing from the bucket", "object", url)
+	return fmt.Errorf("%w: %w: object %s", journal.ErrCorrupt, journal.ErrNotFound, url)
+}
+
+func (s *Store) checkNotErased(ctx context.Context, o journal.Object) error {
+	if o.Tenant == "" { // a backup's: no object is removed while it runs
+		return nil
+	}
+	recorded, err := s.HasObject(ctx, o)
+	if err == nil && !recorded {
+		return fmt.Errorf("%w: blob %s was erased", journal.ErrNotFound, o.Blob)
+	}
+	return err
+}
+
+// objectReader reads an object until it is erased: most stores would finish an open download.
+type objectReader struct {
+	s               *Store
+	ctx             context.Context
+	cancel          func()
+	object          journal.Object
+	body            io.ReadCloser
+	offset, checked int64
+}
+
+// Read implements io.Reader.
+func (r *objectReader) Read(p []byte) (int, error) {
+	if r.offset == r.object.Size {
+		return 0, io.EOF
+	}
+	if r.offset-r.checked >= recheckBytes {
+		if err := r.s.checkNotErased(r.ctx, r.object); err != nil {
+			return 0, err
+		}
+		r.checked = r.offset
+	}
+	n, err := r.body.Read(p[:min(int64(len(p)), recheckBytes, r.object.Size-r.offset)])
+	r.offset += int64(n)
+	r.s.downloaded.Add(int64(n))
+	if r.offset == r.object.Size {
+		return n, nil
+	}
+	return n, storeError(r.ctx, err)
+}
+
+// Close implements io.Closer.
+func (r *objectReader) Close() error {
+	defer r.cancel()
+	return r.body.Close()
+}
+
+// resumingReader continues in a reopened blob if the connection broke or the bytes were moved. It skips
+// to its offset, because not all stores implement ranges correctly.
+type resumingReader struct {
+	io.ReadCloser
+	reopen  func() (io.ReadCloser, error)
+	offset  int64
+	resumes int
+	fault   error
+}
+
+// Read implements io.Reader.
+func (r *resumingReader) Read(p []byte) (n int, err error) {
+	for err = r.fault; err == nil; err = r.resume() {
+		n, err = r.ReadCloser.Read(p)
+		r.offset += int64(n)
+		if r.resumes == maxResumes || !errors.Is(err, journal.ErrNotFound) && !errors.Is(err, journal.ErrBucketUnavailable) {
+			return n, err
+		}
+		if n > 0 { // the next read fails again
+			return n, nil
+		}
+	}
+	r.fault = err
+	return 0, err
+}
+
+func (r *resumingReader) resume() error {
+	r.resumes++
+	body, err := r.reopen()
+	if err != nil {
+		return err
+	}
+	_ = r.Close() // it has failed
+	r.ReadCloser = body
+	_, err = io.CopyN(io.Discard, body, r.offset)
+	return err
+}

@@ -1,0 +1,139 @@
+package embedded
+
+import (
+	"context"
+	"database/sql"
+	"time"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// ErasableObjects implements journal.ObjectStore.
+func (s *Store) ErasableObjects(ctx context.Context, id journal.Identity, limit int) ([]journal.Object, error) {
+	return s.deletedObjects(ctx, `INDEXED BY objects_erasable WHERE state = 2 AND owner_id IN ('', ?3) AND tenant = ?1 AND owner_kind IN ('', ?2) LIMIT ?4`,
+		id.Tenant, id.Kind, id.ID, limit)
+}
+
+// ExpiredObjects implements journal.ObjectStore.
+func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age time.Duration, limit int) ([]journal.Object, error) {
+	return s.deletedObjects(ctx, `WHERE namespace = ?1 AND state = 2 AND changed <= ?2 LIMIT ?3`, namespace, micros(s.now().Add(-age)), limit)
+}
+
+// deletedObjects lists deleted objects if no backup needs them. A backup pins before its snapshot, so
+// one that begins after the check sees them as deleted.
+func (s *Store) deletedObjects(ctx context.Context, filter string, args ...any) (list []journal.Object, err error) {
+	err = s.read.each(ctx, `SELECT tenant, blob, namespace, id, size FROM objects `+filter, args, func(rows *sql.Rows) error {
+		var o journal.Object
+		err := rows.Scan(&o.Tenant, &o.Blob, &o.Namespace, &o.ID, &o.Size)
+		list = append(list, o)
+		return classify(err)
+	})
+	if len(list) > 0 && s.pins.isPinned() {
+		return nil, journal.ErrBackupRunning
+	}
+	return list, err
+}
+
+// ForgetObjects implements journal.ObjectStore.
+func (s *Store) ForgetObjects(ctx context.Context, list []journal.Object) error {
+	return s.write(ctx, "", stepCost, func(t *txn) error {
+		for _, o := range list {
+			if err := t.exec(`DELETE FROM objects WHERE id = ?1 AND state = 2`, o.ID); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// AbandonUploads implements journal.ObjectStore.
+func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
+	_, err := s.exec(ctx, "", `UPDATE objects SET state = 2, changed = 0 WHERE namespace = ?1 AND state = 0 AND changed <= ?2`, namespace, micros(s.now().Add(-age)))
+	return err
+}
+
+// RecordOrphans implements journal.ObjectStore.
+func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []string) (orphans int, err error) {
+	now := micros(s.now())
+	err = s.write(ctx, "", stepCost, func(t *txn) error {
+		orphans = 0
+		for _, id := range ids {
+			n, err := t.changed(`INSERT INTO objects (tenant, blob, id, namespace, state, changed) VALUES (?1, '', ?2, ?3, 2, ?4) ON CONFLICT DO NOTHING`,
+				journal.StoreKeys, id, namespace, now)
+			if err != nil {
+				return err
+			}
+			orphans += int(n)
+		}
+		return nil
+	})
+	return orphans, err
+}
+
+// IsUploading implements journal.ObjectStore.
+func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err error) {
+	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM objects WHERE id = ?1 AND state = 0)`, []any{id}, &uploading)
+	return uploading, err
+}
+
+// CountObjects implements journal.ObjectStore.
+func (s *Store) CountObjects(ctx context.Context) (list []journal.ObjectCount, err error) {
+	err = s.read.each(ctx, `SELECT namespace, state, count(*), sum(size) FROM objects GROUP BY 1, 2`, nil, func(rows *sql.Rows) error {
+		var c journal.ObjectCount
+		err := rows.Scan(&c.Namespace, &c.State, &c.Count, &c.Bytes)
+		list = append(list, c)
+		return classify(err)
+	})
+	return list, err
+}
+
+// LargeBlobs implements journal.ObjectStore.
+func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int64, inBucket bool, limit int) (list []journal.BlobRef, next journal.BlobRef, err error) {
+	seen := 0
+	err = s.read.each(ctx, `
+		SELECT tenant, id, size > ?3 AND note IS NOT NULL AND ?4 = EXISTS (SELECT 1 FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1)
+		FROM blobs b WHERE (tenant, id) > (?1, ?2) ORDER BY tenant, id LIMIT ?5`,
+		[]any{after.Tenant, after.ID, size, inBucket, limit}, func(rows *sql.Rows) error {
+			var wanted bool
+			err := rows.Scan(&next.Tenant, &next.ID, &wanted)
+			if seen++; wanted {
+				list = append(list, next)
+			}
+			return classify(err)
+		})
+	if seen < limit {
+		next = journal.BlobRef{}
+	}
+	return list, next, err
+}
+
+// AddNamespace implements journal.ObjectStore.
+func (s *Store) AddNamespace(ctx context.Context, id string) error {
+	_, err := s.exec(ctx, "", `INSERT INTO object_namespaces (id, owner, listed) VALUES (?1, ?1, ?2) ON CONFLICT DO NOTHING`, id, micros(s.now()))
+	return err
+}
+
+// Namespaces implements journal.ObjectStore.
+func (s *Store) Namespaces(ctx context.Context) (list []journal.Namespace, err error) {
+	err = s.read.each(ctx, `SELECT id, owner, EXISTS (SELECT 1 FROM objects WHERE namespace = n.id) FROM object_namespaces n ORDER BY id`, nil,
+		func(rows *sql.Rows) error {
+			var n journal.Namespace
+			err := rows.Scan(&n.ID, &n.Owner, &n.InUse)
+			list = append(list, n)
+			return classify(err)
+		})
+	return list, err
+}
+
+// AdoptNamespaces implements journal.ObjectStore.
+func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
+	_, err := s.exec(ctx, "", `UPDATE object_namespaces SET owner = ?1`, owner)
+	return err
+}
+
+// ClaimListing implements journal.ObjectStore.
+func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
+	now := s.now()
+	rows, err := s.exec(ctx, "", `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`, namespace, micros(now), micros(now.Add(-interval)))
+	return rows > 0, err
+}

@@ -1,0 +1,100 @@
+package postgres
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// ExpiredObjects implements journal.ObjectStore.
+func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age time.Duration, limit int) ([]journal.Object, error) {
+	list, err := collect(ctx, s.across(forObjects), byIndex+`
+		SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $3`,
+		[]any{namespace, age, limit}, scanObject)
+	return s.unlessBackingUp(ctx, list, err)
+}
+
+// ForgetObjects implements journal.ObjectStore.
+func (s *Store) ForgetObjects(ctx context.Context, list []journal.Object) error {
+	ids := make([]string, len(list))
+	for i, o := range list {
+		ids[i] = o.ID
+	}
+	_, err := execOn(ctx, s.across(forObjects), byIndex+`DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
+	return err
+}
+
+// AbandonUploads implements journal.ObjectStore.
+func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
+	_, err := execOn(ctx, s.across(forObjects), byIndex+`
+		UPDATE objects SET state = 2, changed = 'epoch' WHERE namespace = $1 AND state = 0 AND changed <= now() - $2::interval`, namespace, age)
+	return err
+}
+
+// RecordOrphans implements journal.ObjectStore.
+func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []string) (int, error) {
+	rows, err := execOn(ctx, s.across(forObjects), byIndex+`
+		INSERT INTO objects (tenant, blob, id, namespace, state)
+		SELECT $1, '', listed.id, $2, 2 FROM unnest($3::text[]) AS listed (id)
+		WHERE (SELECT true FROM objects o WHERE o.id = listed.id LIMIT 1) IS NULL
+		ON CONFLICT DO NOTHING`, journal.StoreKeys, namespace, ids)
+	return int(rows), err
+}
+
+// IsUploading implements journal.ObjectStore.
+func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err error) {
+	err = rowOf(ctx, s.across(forObjects), byIndex+`SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`, []any{id}, &uploading)
+	return uploading, err
+}
+
+// CountObjects implements journal.ObjectStore.
+func (s *Store) CountObjects(ctx context.Context) ([]journal.ObjectCount, error) {
+	return collect(ctx, s.across(forObjects), `SELECT namespace, state, count(*), sum(size)::bigint FROM objects GROUP BY 1, 2`, nil,
+		pgx.RowToStructByPos[journal.ObjectCount])
+}
+
+// LargeBlobs implements journal.ObjectStore.
+func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int64, inBucket bool, limit int) (list []journal.BlobRef, next journal.BlobRef, err error) {
+	seen, err := collect(ctx, s.across(forObjects), byIndex+`
+		SELECT tenant, id, size > $3 AND ready AND NOT deleted AND note IS NOT NULL
+			AND $4 = coalesce((SELECT bool_or(state = 1) FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id), false)
+		FROM blobs b WHERE (tenant, id) > ($1, $2) ORDER BY tenant, id LIMIT $5`,
+		[]any{after.Tenant, after.ID, size, inBucket, limit}, func(r pgx.CollectableRow) (wanted bool, err error) {
+			if err = r.Scan(&next.Tenant, &next.ID, &wanted); wanted {
+				list = append(list, next)
+			}
+			return wanted, err
+		})
+	if len(seen) < limit {
+		next = journal.BlobRef{}
+	}
+	return list, next, err
+}
+
+// AddNamespace implements journal.ObjectStore.
+func (s *Store) AddNamespace(ctx context.Context, id string) error {
+	_, err := execOn(ctx, s.across(forObjects), `INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
+	return err
+}
+
+// Namespaces implements journal.ObjectStore.
+func (s *Store) Namespaces(ctx context.Context) ([]journal.Namespace, error) {
+	return collect(ctx, s.across(forObjects), byIndex+`
+		SELECT id, owner, (SELECT changed FROM objects WHERE namespace = n.id ORDER BY state, changed LIMIT 1) IS NOT NULL
+		FROM object_namespaces n ORDER BY id`, nil, pgx.RowToStructByPos[journal.Namespace])
+}
+
+// AdoptNamespaces implements journal.ObjectStore.
+func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
+	_, err := execOn(ctx, s.across(forObjects), `UPDATE object_namespaces SET owner = $1`, owner)
+	return err
+}
+
+// ClaimListing implements journal.ObjectStore.
+func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
+	rows, err := execOn(ctx, s.across(forObjects), `UPDATE object_namespaces SET listed = now() WHERE id = $1 AND listed <= now() - $2::interval`, namespace, interval)
+	return rows > 0, err
+}
