@@ -22,7 +22,7 @@ export GRANARY_MODELS_DIR=/nonexistent
 
 # The quick tests: without clusters, databases, other programs and the race detector.
 if [ "${1:-}" = short ]; then
-	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|storage/(postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
+	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|storage/(bucket|postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
 	go test -short -vet=off -p 3 ${TESTFLAGS:-} $(go list ./... | grep -vE "$slow")
 	exit
 fi
@@ -152,7 +152,7 @@ compute+='|^Test(WindowsFindAnswersInLongPassages|ParaphrasesAreFoundByTheModel_
 compute+='|^Test(QueriesGoToEverySpaceThatMayAnswer|PassagesGoToTheSpaceOfTheirLanguage_N1)$'
 compute+='|^TestI1_(WhatIsRetiredIsGone|RetirementThatDies|EveryFieldOfEveryRow|RetiredTrailThatIsChanged)'
 apart=(
-	./storage/sealed ./storage/postgres ./storage/embedded ./cmd/granary ./internal/pipeline/sandbox
+	./storage/bucket ./storage/sealed ./storage/postgres ./storage/embedded ./cmd/granary ./internal/pipeline/sandbox
 	./internal/pipeline/embed ./internal/pipeline/embed/minilm ./internal/pipeline/embed/usemulti ./internal/search ./internal/domain/journal/trail
 )
 

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"

@@ -30,14 +30,14 @@ type bucketWorld struct {
 
 func (w bucketWorld) configureBucket(c *node.Config) {
 	c.Bucket = node.BucketConfig{URL: w.server.URL, Name: s3test.Bucket, MinBytes: 4096,
-		AccessKeyIDFile: w.writeFile([]byte("id")), SecretAccessKeyFile: w.writeFile([]byte("secret"))}
+		AccessKeyIDFile: w.writeFile([]byte("test-key")), SecretAccessKeyFile: w.writeFile([]byte("secret"))}
 }
 
 // expectOutput runs the command line as the operator of s.
 func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...string) {
 	w.Helper()
 	env := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_OPERATOR_TOKEN": s.Operator.Token,
-		s3.EnvURL: w.server.URL, s3.EnvAccessKeyID: "id", s3.EnvSecretAccessKey: "secret"}
+		s3.EnvURL: w.server.URL, s3.EnvAccessKeyID: "test-key", s3.EnvSecretAccessKey: "secret"}
 	var out bytes.Buffer
 	root := cli.Root(cli.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, IsTerminal: func(any) bool { return false }})
 	root.SetArgs(args)
@@ -108,8 +108,8 @@ func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 	if got := string(w.download(s.Clients, silo, 1)); got != w.page("The silo holds barley.") {
 		t.Errorf("the copy downloads %.80q", got)
 	}
-	w.expectOutput(s, "inherited:  3", "cluster", "bucket", "status")
-	w.expectOutput(s, "3 objects adopted", "cluster", "bucket", "adopt", "--yes")
+	w.expectOutput(s, "inherited:  4", "cluster", "bucket", "status") // with the failed upload
+	w.expectOutput(s, "4 objects adopted", "cluster", "bucket", "adopt", "--yes")
 	w.must(s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: silo}))
 	w.awaitReceipts(s.Clients, 1)
 	w.expectObjects(2)

@@ -59,13 +59,13 @@ func Fail(status int, code string) Hook {
 	}
 }
 
-// Client returns a client for a folder of [Bucket] at an endpoint, with the access key "id" and the
+// Client returns a client for a folder of [Bucket] at an endpoint, with the access key "test-key" and the
 // secret "secret". Its parts have 1 MiB, and its circuit breaker never opens.
 func Client(t testing.TB, endpoint, prefix string) *s3.Client {
 	t.Helper()
 	breakers := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.Bucket: {Failures: 1 << 20}}})
 	c, err := s3.New(s3.Config{Endpoint: endpoint, Bucket: Bucket, Prefix: prefix, PartSize: 1 << 20, Breaker: breakers.For(breaker.Bucket, "test"),
-		Credentials: func() s3.Credentials { return s3.Credentials{AccessKeyID: "id", SecretAccessKey: "secret"} }})
+		Credentials: func() s3.Credentials { return s3.Credentials{AccessKeyID: "test-key", SecretAccessKey: "secret"} }})
 	if err != nil {
 		t.Fatal(err)
 	}
