@@ -117,18 +117,19 @@ var leader = regexp.MustCompile(`[.…]{5,}|…{2,}\.*`)
 
 // cutAtLeaders removes dot leaders, and returns the words between them.
 func cutAtLeaders(words []pdfCell, size float32) (parts [][]pdfCell) {
+	const widest = 1.8 // gap between the dots of a leader, in font sizes
 	if !slices.ContainsFunc(words, func(w pdfCell) bool { return w.text == "." || dotsIn(w.text) >= minLeader }) {
 		return [][]pdfCell{words}
 	}
 	var part []pdfCell
 	for i := 0; i < len(words); i++ {
 		w, end, dots := words[i], i, 0
-		for ; end < len(words) && strings.Trim(words[end].text, ".…·") == "" && (end == i || words[end].left-words[end-1].right < size); end++ {
+		for ; end < len(words) && strings.Trim(words[end].text, ".…·") == "" && (end == i || words[end].left-words[end-1].right < widest*size); end++ {
 			dots += dotsIn(words[end].text)
 		}
 		at := leader.FindStringIndex(w.text)
 		switch {
-		case dots >= minLeader:
+		case dots >= minLeader, dots > 2 && words[end-1].right-w.left > 2*size:
 			parts, part, i = append(parts, part), nil, end-1
 		case at != nil: // its dots touch a word; the widths of these are estimates
 			before, after := w.text[:at[0]], w.text[at[1]:]
@@ -145,7 +146,22 @@ func cutAtLeaders(words []pdfCell, size float32) (parts [][]pdfCell) {
 			part = append(part, w)
 		}
 	}
-	return append(parts, part)
+	return joinAtBlanks(append(parts, part))
+}
+
+// joinAtBlanks joins the parts of a sentence in a form, whose dots are a blank to fill in.
+func joinAtBlanks(parts [][]pdfCell) [][]pdfCell {
+	out := parts[:1]
+	for _, part := range parts[1:] {
+		n := len(out) - 1
+		if len(part) == 0 || len(out[n]) == 0 || !startsLower(part[0].text) && !strings.ContainsAny(part[0].text[:1], ",;^") || len(part) == 1 && len(parts) == 2 {
+			out = append(out, part)
+			continue
+		}
+		blank := pdfCell{text: "…", left: out[n][len(out[n])-1].right, right: part[0].left}
+		out[n] = append(append(out[n], blank), part...)
+	}
+	return out
 }
 
 func dotsIn(s string) int {

@@ -21,11 +21,13 @@ type pdfPage struct {
 	inst            pdfium.Pdfium
 	page            requests.Page
 	text            references.FPDF_TEXTPAGE
-	chars           []rune      // by pdfium's index; 0 for none
-	tags            map[int]int // levels of headings by the id of their marked content
-	rtl             bool        // most of its letters are written from right to left
-	turn            pdfTurn     // of its longest line
-	rules, uprights []pdfBox    // all lines that are drawn, and the vertical ones
+	chars           []rune       // by pdfium's index; 0 for none
+	tags            map[int]int  // levels of headings by the id of their marked content
+	rtl             bool         // most of its letters are written from right to left
+	turn            pdfTurn      // of its longest line
+	rules, uprights []pdfBox     // all lines that are drawn, and the vertical ones
+	strokes         []pdfBox     // the thin horizontal ones, from the bottom up
+	struck          map[int]bool // by the index of a character
 	images          []pdfBox
 	boxes           []pdfBox       // of the characters that were asked for
 	signs           map[int]string // written before a character, by its index
@@ -75,7 +77,7 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		_, cerr := d.inst.FPDF_ClosePage(&requests.FPDF_ClosePage{Page: loaded.Page})
 		err = errors.Join(err, cerr)
 	}()
-	p := &pdfPage{inst: d.inst, page: requests.Page{ByReference: &loaded.Page}}
+	p := &pdfPage{inst: d.inst, page: requests.Page{ByReference: &loaded.Page}, struck: map[int]bool{}}
 	t, err := d.inst.FPDFText_LoadPage(&requests.FPDFText_LoadPage{Page: p.page})
 	if err != nil {
 		return nil, err
@@ -244,6 +246,9 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 	l, turn := p.typeOf(typical)
 	l.bold = p.isBold(typical) && p.isBold(spans[0][0]) && p.isBold(spans[len(spans)-1][0])
 	l.level = p.taggedLevel(typical)
+	if turn == 0 {
+		p.markStruck(from, to, l)
+	}
 	words := make([]pdfCell, 0, len(spans))
 	for _, w := range spans {
 		words = p.appendWord(words, w[0], w[1], turn, l.size)

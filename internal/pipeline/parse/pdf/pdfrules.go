@@ -1,6 +1,9 @@
 package pdf
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/klippa-app/go-pdfium/enums"
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
@@ -40,8 +43,11 @@ func (p *pdfPage) readObjects() {
 	for _, r := range p.rules {
 		if r.top-r.bottom > 2*ruleWidth {
 			p.uprights = append(p.uprights, r)
+		} else if r.right-r.left > ruleWidth {
+			p.strokes = append(p.strokes, r)
 		}
 	}
+	slices.SortFunc(p.strokes, func(a, b pdfBox) int { return cmp.Compare(a.middle(), b.middle()) })
 	if len(p.uprights) > maxUprights {
 		p.uprights = nil
 	}

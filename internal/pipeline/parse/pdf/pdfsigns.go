@@ -120,9 +120,11 @@ func (p *pdfPage) textOf(from, to int) string {
 		if len(p.signs) > 0 && i > from {
 			b.WriteString(p.signs[i])
 		}
-		if p.chars[i] != 0 {
+		before, after := p.strikeMarks(i)
+		if b.WriteString(before); p.chars[i] != 0 {
 			b.WriteRune(p.chars[i])
 		}
+		b.WriteString(after)
 	}
 	return b.String()
 }

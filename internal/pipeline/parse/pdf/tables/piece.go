@@ -34,6 +34,13 @@ func (f *piece) y() float32      { return f.Base + 0.3*f.Size }
 func (f *piece) isValue() bool   { return f.kind == kindNumber || f.kind == kindBlank }
 func (f *piece) words() int      { return max(strings.Count(f.Text, " ")+1, len(f.Text)/12) }
 
+// isAmount reports whether a piece is a number, and not the end of a wrapped date such as "30,".
+func (f *piece) isAmount() bool { return f.kind == kindNumber && !strings.HasSuffix(f.Text, ",") }
+
+func (f *piece) isUnderlinedBy(h Box) bool {
+	return abs(h.Left-f.Left) < 1 && abs(h.Right-f.Right) < 1 && h.Top < f.Base && h.Top > f.Base-0.3*f.Size
+}
+
 // isOpen reports whether a text ends in the middle of a phrase.
 func (f *piece) isOpen() bool {
 	last := f.Text[strings.LastIndexByte(f.Text, ' ')+1:]
@@ -52,6 +59,7 @@ func (f *piece) startsLower() bool {
 
 var (
 	period       = regexp.MustCompile(`^(\d\d?[./] ?\d\d?[./] ?)?(19|20)\d\d( ?[-–/] ?\d{2,4}){0,2}( (to|vs\.?) [-–/\d]+)? ?(\^.*|\(.*|\*+|[A-Za-z]{1,2})?$`)
+	quarter      = regexp.MustCompile(`^[1-4][QH] ?['’]?(20)?\d\d$`)
 	endsWithYear = regexp.MustCompile(`(19|20)\d\d\W*$`)
 	caption      = regexp.MustCompile(`^(?i:table|tabelle|tableau|tabla|exhibit|figure|fig\.) [A-Z]{0,2}[-.]?\d|^(Sources?|Notes?|SOURCES?|NOTES?) ?:`)
 	marker       = regexp.MustCompile(`^(\(?(\d{1,3}|[a-zA-Z]|[ivx]+)[.)]|\[\w{1,6}\]|\d{1,2}(\.\d{1,2})+\.?|[^\pL\d]{1,3}|o)$`)
@@ -74,7 +82,7 @@ func kindOf(text string) kind {
 		return kindBlank
 	case digits == 0, unicode.IsLetter(first), digits == 3 && strings.Contains(text, "000"), strings.Contains(text, " vs") && digits < 8: // "$000", "22 vs. 21"
 		return kindText
-	case digits >= 4 && period.MatchString(text):
+	case digits >= 4 && period.MatchString(text), letters == 1 && quarter.MatchString(text):
 		return kindPeriod
 	}
 	return kindNumber
@@ -160,7 +168,7 @@ func attachSigns(r row) {
 		switch {
 		case i+1 < len(r) && isCurrency(f.Text) && r[i+1].kind != kindText:
 			host = r[i+1]
-			host.Text = f.Text + " " + host.Text
+			host.Text, host.Left = f.Text+" "+host.Text, f.Left
 		case i+1 < len(r) && isBullet(f.Text) && r[i+1].Left-f.Right < 2.5*f.Size && !isBullet(r[i+1].Text):
 			host = r[i+1]
 			host.Text, host.Left, host.kind = f.Text+" "+host.Text, f.Left, kindText

@@ -56,9 +56,14 @@ func (g *grid) merge(lines []row) (rows []gridRow) {
 	loose := loosePitch(lines)
 	for _, band := range bands {
 		oneRow := (g.framed && len(bands) > 1 || wide > 1 && len(band[0]) > 1) && g.isOneRow(band, len(bands))
+		end := 0 // of the lines that are known to be one row
 		for i, line := range band {
-			n := len(rows) - 1
-			if i == 0 || !oneRow && !g.continues(&rows[n], line, loose) {
+			n, opens := len(rows)-1, false
+			if i >= end && n >= 0 && !oneRow {
+				end = i + opensRow(rows[n].end, band[i:])
+				opens = end > i
+			}
+			if i == 0 || opens || i >= end && !oneRow && !g.continues(&rows[n], line, loose) {
 				next := gridRow{cells: make([][]*piece, len(g.columns)), first: line}
 				if n >= 0 {
 					next.above = g.rulesBetween(rows[n].end, line)
@@ -81,7 +86,46 @@ func (g *grid) isOneRow(band []row, bands int) bool {
 			return false
 		}
 	}
-	return count(band, row.hasValue) < 2 && (complete < 3 || bands > 4 && g.framed)
+	if len(band) > 1 && len(band[0]) == 1 && band[0][0].to == 0 && band[0].bold() && band[1][0].from == 0 && !band[1][0].Bold {
+		return false // a subheading
+	}
+	return !g.stacksValues(band) && (complete < 3 || bands > 4 && g.framed)
+}
+
+// stacksValues reports whether several lines have values, and so are several rows. In a frame, the
+// line of a wrapped text may look like a value, so only those of one column count.
+func (g *grid) stacksValues(band []row) bool {
+	if !g.framed {
+		return count(band, row.hasValue) > 1
+	}
+	seen := map[int]bool{}
+	for _, r := range band {
+		for _, f := range r[1:] {
+			if f.isValue() && seen[f.from] {
+				return true
+			}
+		}
+		for _, f := range r {
+			seen[f.from] = seen[f.from] || f.isValue()
+		}
+	}
+	return false
+}
+
+// opensRow returns how many of the first lines are one row whose cells are aligned at the bottom, or
+// 0. Such cells are drawn after the first cell of the last line, and before its last cell.
+func opensRow(above row, lines []row) int {
+	const most = 8
+	last := slices.IndexFunc(lines[:min(len(lines), most)], func(r row) bool { return r[0].from == 0 })
+	if last < 1 {
+		return 0
+	}
+	first, end := lines[last][0].ids[0], lines[last][len(lines[last])-1].ids[0]
+	if slices.ContainsFunc(above, func(f *piece) bool { return f.ids[0] > first }) ||
+		slices.ContainsFunc(slices.Concat(lines[:last]...), func(f *piece) bool { return f.ids[0] < first || f.ids[0] > end }) {
+		return 0
+	}
+	return last + 1
 }
 
 // loosePitch returns a distance that separates rows from wrapped lines, or 0 if all lines are spaced alike.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Distances between baselines, in font sizes.
@@ -35,8 +36,9 @@ func (p *page) takeStrip(seed []row) {
 		return
 	}
 	box, size := boxOf(slices.Concat(seed...)), seed[0].size()
+	leftmost := len(seed[0]) > 2 && p.inside(Box{-math.MaxFloat32, box.Bottom, box.Left, box.Top + size}) == nil
 	for _, body := range p.candidates(p.inside(Box{box.Left - size, -math.MaxFloat32, box.Right + size, math.MaxFloat32})) {
-		if body[0].base() >= box.Bottom && body[len(body)-1].base() <= box.Top && 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body) {
+		if body[0].base() >= box.Bottom && body[len(body)-1].base() <= box.Top && (leftmost || 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body)) {
 			p.takeOpen(body)
 		}
 	}
@@ -122,7 +124,7 @@ func isTail(last, r, widest row) bool {
 func startsAnother(rows []row, k, lastValues int) bool {
 	r, values := rows[k], rows[lastValues]
 	periods := func(r row) int { return count(r[1:], func(f *piece) bool { return f.kind == kindPeriod }) }
-	if r.hasValue() || periods(values) > 0 || 3*count(values[1:], (*piece).isValue) < 2*len(values[1:]) {
+	if r.hasValue() || !slices.ContainsFunc(r, func(f *piece) bool { return !marker.MatchString(f.Text) && !strings.HasPrefix(f.Text, "(") }) || periods(values) > 0 || 3*count(values[1:], (*piece).isValue) < 2*len(values[1:]) {
 		return false
 	}
 	apart := values.base()-r.base() > 1.7*(rows[lastValues-1].base()-values.base())
@@ -165,6 +167,9 @@ func (p *page) headerAbove(g *grid) (header []*piece) {
 		if !headless && g.isWide(p.rules.between(r[0].y(), top+0.3*size)) && len(r) == 1 {
 			break // the table's top rule
 		}
+		if len(r) == 1 && g.isTitle(f) {
+			break
+		}
 		overValues := f.Left > max((first.left+first.right)/2, second.left-8*size) && f.middle() > second.left-size && f.Right > second.left
 		switch {
 		case overValues && (len(r) == 1 || !r.hasValue() || headless):
@@ -177,6 +182,12 @@ func (p *page) headerAbove(g *grid) (header []*piece) {
 		top = r.base()
 	}
 	return header
+}
+
+// isTitle reports whether a line is centered over the whole table, and not over its values.
+func (g *grid) isTitle(f *piece) bool {
+	right := g.columns[len(g.columns)-1].right
+	return abs(f.middle()-(g.columns[0].left+right)/2) < f.Size && f.middle() < (g.columns[1].left+right)/2-3*f.Size && f.words() > 1
 }
 
 // isOpenTable tells a table from a list, columns of text, and the labels of a chart.

@@ -60,6 +60,7 @@ func Find(fragments []Fragment, lines []Box) []Table {
 		return nil
 	}
 	p := &page{pieces: piecesOf(fragments), rules: newRules(lines)}
+	p.skipCharts()
 	for _, frame := range p.rules.frames() {
 		p.takeFrame(frame)
 	}
@@ -116,10 +117,14 @@ func (p *page) take(g *grid, pieces []*piece) {
 
 // takeFrame makes a table of the text within connected rules, unless they are a chart or a border.
 func (p *page) takeFrame(frame rules) {
-	if p.attempts++; p.attempts > maxAttempts {
+	if p.attempts++; p.attempts > maxAttempts || p.takePanels(frame) {
 		return
 	}
-	rows := rowsOf(p.inside(frame.box()))
+	inside := p.inside(frame.box())
+	rows := rowsOf(inside)
+	frame.across = slices.DeleteFunc(frame.across, func(h Box) bool {
+		return slices.ContainsFunc(inside, func(f *piece) bool { return f.isUnderlinedBy(h) })
+	})
 	isBanner := func(r row) bool { // a title or a note across all columns
 		return len(r) == 1 && !slices.ContainsFunc(frame.inner(), func(v Box) bool { return v.Bottom < r[0].y() && r[0].y() < v.Top })
 	}
@@ -130,7 +135,7 @@ func (p *page) takeFrame(frame rules) {
 		rows = rows[:len(rows)-1]
 	}
 	pieces := whole(slices.Concat(rows...))
-	if g := newGrid(pieces, frame, true); g != nil && g.isFramedTable() && !p.isPartOfTable(g) {
+	if g := newGrid(pieces, frame, true); g != nil && g.isFramedTable() && !p.isPartOfTable(g) && !p.isHeaderOfTable(g) {
 		p.take(g, pieces)
 	}
 }
@@ -141,6 +146,16 @@ func (p *page) isPartOfTable(g *grid) bool {
 	above.Bottom, above.Top = above.Top, above.Top+farPitch*first.size()
 	return g.headerLines() == 0 && slices.ContainsFunc(g.rows, row.hasValue) &&
 		slices.ContainsFunc(rowsOf(p.inside(above)), func(r row) bool { return len(r) > 1 && shareGaps(r, first) })
+}
+
+// isHeaderOfTable reports whether a frame surrounds only the header of the numbers below it.
+func (p *page) isHeaderOfTable(g *grid) bool {
+	below := g.rules.box()
+	below.Bottom, below.Top = below.Bottom-farPitch*g.rows[0].size(), below.Bottom
+	hasAmount := func(r row) bool { return slices.ContainsFunc(r[1:], (*piece).isAmount) }
+	return len(g.rows) <= maxHeaderLines && !slices.ContainsFunc(g.rows, hasAmount) && slices.ContainsFunc(rowsOf(p.inside(below)), func(r row) bool {
+		return len(r) >= len(g.columns) && len(r) > 2 && 2*count(r, (*piece).isValue) > len(r)
+	})
 }
 
 // row is the pieces on one baseline, from left to right.
