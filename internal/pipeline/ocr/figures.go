@@ -2,8 +2,11 @@ package ocr
 
 import (
 	"image"
+	"slices"
 	"strings"
 	"unicode"
+
+	"granary.dev/granary/internal/pipeline/parse"
 )
 
 // isFigures reports whether a page is rich in numbers and has no columns of running text. Automatic
@@ -31,5 +34,32 @@ func (p page) isFigures() bool {
 			}
 		}
 	}
-	return numbers >= enough && 6*numbers > len(p.words) && beside < enough
+	return numbers >= enough && 10*numbers > len(p.words) && beside < enough
+}
+
+// restore adds the lines of an earlier reading in whose place p has nothing. Read as one block, a page
+// loses text that is much larger than the rest.
+func (p *page) restore(earlier page) {
+	const most = 5000 // words; the comparison takes quadratic time
+	if len(p.words) > most || len(earlier.words) > most {
+		return
+	}
+	found, from := p.words, 0
+	for i, w := range earlier.words {
+		if i+1 < len(earlier.words) && earlier.words[i+1].Line == w.Line {
+			continue
+		}
+		line := earlier.words[from : i+1]
+		from = i + 1
+		if !slices.ContainsFunc(line, func(w parse.Word) bool { return len(w.Text) > 3 }) || slices.ContainsFunc(line, func(w parse.Word) bool {
+			return slices.ContainsFunc(found, func(o parse.Word) bool { return o.Box.Overlaps(w.Box) })
+		}) {
+			continue
+		}
+		p.text, p.lines = append(p.text, '\n'), p.lines+1
+		for _, w := range line {
+			p.add(w.Text)
+			p.words = append(p.words, parse.Word{Text: w.Text, Box: w.Box, Line: p.lines})
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"image"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -100,7 +101,7 @@ func TestTesseractGetsNothingButPictures_K4(t *testing.T) {
 }
 
 func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
-	data := scan(t)
+	data := []byte("II*\x00\x08\x00\x00\x00\x00\x00\x0E\x00\x00\x00\x00\x00\x00\x00\x00\x00") // two pages that only the service can decode
 	var status atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q request
@@ -125,6 +126,35 @@ func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
 		status.Store(code)
 		_, err := read(t, p, by, data)
 		wantFailure(t, err, reason, code != 422)
+	}
+}
+
+func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
+	var words []serviceWord
+	for x, column := range [][]string{{"Grain", "Rye", "Oats"}, {"Sacks", "12", "9"}} {
+		for y, text := range column {
+			words = append(words, serviceWord{text, []float64{float64(300 * x), float64(40 * y), float64(300*x + 15*len(text)), float64(40*y + 22)}})
+		}
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(map[string]any{"text": "Grain Rye Oats Sacks 12 9", "words": words})
+	}))
+	defer server.Close()
+	by := NewService(server.URL, "", nil, time.Minute)
+	defer by.Close()
+	if out, err := read(t, newPool(t), by, []byte("GIF89a"+strings.Repeat("\x00", 20))); err != nil || out.Text != "Grain | Sacks\nRye | 12\nOats | 9" {
+		t.Errorf("%+v, %v", out, err)
+	}
+	if got := placedWords(append(words, serviceWord{"Spelt", []float64{1, 2}})); got != nil {
+		t.Errorf("with a word that has no box: %v", got)
+	}
+}
+
+func TestASecondReadingKeepsTheLinesThatItLost_K4(t *testing.T) {
+	title, cell := parse.Word{Text: "Harvest", Box: image.Rect(0, 0, 90, 30), Line: 1}, parse.Word{Text: "1,200", Box: image.Rect(0, 50, 40, 60), Line: 2}
+	again := page{text: []byte("\n1,200"), words: []parse.Word{cell}, lines: 2}
+	if again.restore(page{words: []parse.Word{title, cell}}); string(again.text) != "\n1,200\nHarvest" || len(again.words) != 2 {
+		t.Errorf("%q, %v", again.text, again.words)
 	}
 }
 

@@ -50,7 +50,8 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 		return nil, s.classifyError(err)
 	}
 	var answer struct {
-		Text *string `json:"text"`
+		Text  *string         `json:"text"`
+		Words json.RawMessage `json:"words"`
 	}
 	if json.Unmarshal(data, &answer) != nil || answer.Text == nil {
 		return nil, s.client.BadResponse(errors.New(`the response is not JSON with a "text" field`)) // the decoder's error may quote a tenant's text
@@ -58,6 +59,10 @@ func (s *Service) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recog
 	var pages []parse.Recognized
 	for _, text := range strings.SplitN(*answer.Text, "\f", p.Pages) {
 		pages = append(pages, parse.Recognized{Text: text})
+	}
+	var words []serviceWord
+	if p.Pages == 1 && json.Unmarshal(answer.Words, &words) == nil { // a service may use the name for something else
+		pages[0].Words = placedWords(words)
 	}
 	return pages, nil
 }

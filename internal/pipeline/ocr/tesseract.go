@@ -83,6 +83,9 @@ func (t *Tesseract) readAgain(ctx context.Context, p parse.Picture, languages, m
 	again, _ := t.read(ctx, p, languages, mode) // on failure, keep the first result
 	for i := range min(len(pages), len(again)) {
 		if needs(pages[i]) && 10*again[i].sure >= 9*pages[i].sure {
+			if mode == psmBlock {
+				again[i].restore(pages[i])
+			}
 			pages[i] = again[i]
 		}
 	}

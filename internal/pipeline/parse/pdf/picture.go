@@ -1,14 +1,16 @@
 package pdf
 
 import (
-	"encoding/binary"
 	"errors"
+	"image"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// ParsePicture has a picture recognised. Those in other files are mostly logos, and are not.
+const notCleaned = "the image is too large, or has an unusual encoding, so text in ruled tables or on shading may be missing; convert it to PDF"
+
+// ParsePicture runs OCR on an image. Those in other files are mostly logos, and are skipped.
 func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	switch {
 	case j.Depth > 0:
@@ -20,51 +22,81 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	mediaType, count := core.PictureType(data), 1
-	if mediaType == core.TypeTIFF {
-		if count, err = tiffPages(data, j.Limits); err != nil {
+	f := &imageFile{data: data, mediaType: core.PictureType(data), scans: scans{job: j}}
+	if f.mediaType == core.TypeTIFF {
+		if f.directories, err = tiffDirectories(data, j.Limits); err != nil {
 			return nil, err
 		}
 	}
-	s := scans{job: j}
-	pages, err := s.read(1, count, func() (scan, error) { return scanOfFile(data) })
+	pages, err := f.read()
 	if err != nil {
 		return nil, err
 	}
-	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason == core.OCRTimeUsedUp {
-		return nil, core.Fail(core.ReasonTimeout, e.Message, e)
-	} else if ok {
+	if e, ok := errors.AsType[*pipeline.Error](f.scans.cause); ok && len(f.scans.done) == 0 {
+		if e.Reason == core.OCRTimeUsedUp {
+			return nil, core.Fail(core.ReasonTimeout, e.Message, e)
+		}
 		return nil, e
 	}
 	b := j.NewBuilder()
 	if err := layoutPages(b, pages); err != nil {
 		return nil, err
 	}
-	b.Page = count
-	out := b.Done(mediaType)
-	s.tell(out)
+	b.Page = f.pages()
+	out := b.Done(f.mediaType)
+	if f.scans.tell(out); f.undecoded {
+		out.Warnings = append(out.Warnings, notCleaned)
+	}
 	return out, nil
 }
 
-// tiffPages counts the directories of a TIFF, of which each names the next.
-func tiffPages(data []byte, lim core.Limits) (int, error) {
-	var order binary.ByteOrder = binary.LittleEndian
-	if data[0] == 'M' {
-		order = binary.BigEndian
+// imageFile is an image that is being read.
+type imageFile struct {
+	data        []byte
+	mediaType   string
+	directories []uint32 // of a TIFF
+	scans       scans
+	undecoded   bool // OCR got the file as it is
+}
+
+func (f *imageFile) pages() int { return max(len(f.directories), 1) }
+
+// decode returns a page, or nil, and the file if it has only that page.
+func (f *imageFile) decode(page int) (decoded image.Image, file []byte) {
+	switch len(f.directories) {
+	case 0:
+		return decodeFile(f.data), f.data
+	case 1:
+		file = f.data
 	}
-	const entryBytes = 12
-	size, seen := int64(len(data)), map[int64]bool{}
-	for at := int64(order.Uint32(data[4:])); at != 0; {
-		if seen[at] || at+2 > size {
-			return 0, core.Failf(core.ReasonMalformed, "the image is corrupt or truncated")
+	return decodeTIFF(f.data, f.directories[page]), file
+}
+
+// read returns the lines of each page. OCR may know an encoding that the decoders lack, so it gets the
+// whole file if a page cannot be decoded.
+func (f *imageFile) read() ([][]pdfLine, error) {
+	errUndecoded := errors.New("the page cannot be decoded")
+	pages := make([][]pdfLine, f.pages())
+	for i := range pages {
+		if err := f.scans.job.Alive(); err != nil {
+			return nil, err
 		}
-		if seen[at] = true; len(seen) > lim.Pages {
-			return 0, core.TooManyPages(lim)
+		found, err := f.scans.read(i+1, 1, func() (scan, error) {
+			if decoded, file := f.decode(i); decoded != nil {
+				return scanOfImage(decoded, file)
+			}
+			return scan{}, errUndecoded
+		})
+		if errors.Is(err, errUndecoded) {
+			f.scans, f.undecoded = scans{job: f.scans.job}, true
+			return f.scans.read(1, len(pages), func() (scan, error) { return scan{data: f.data}, nil })
 		}
-		if at += 2 + entryBytes*int64(order.Uint16(data[at:])); at+4 > size {
-			break
+		if err != nil {
+			return nil, err
 		}
-		at = int64(order.Uint32(data[at:]))
+		if len(found) > 0 {
+			pages[i] = found[0]
+		}
 	}
-	return max(len(seen), 1), nil
+	return pages, nil
 }

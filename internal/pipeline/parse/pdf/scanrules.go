@@ -3,8 +3,6 @@ package pdf
 import (
 	"bytes"
 	"image"
-	"image/draw"
-	_ "image/jpeg" // for image.Decode
 	"image/png"
 	"slices"
 )
@@ -16,31 +14,15 @@ type scan struct {
 	rules []image.Rectangle
 }
 
-// scanOfFile erases the rules of a PNG or JPEG file. Other files are passed on as they are.
-func scanOfFile(data []byte) (scan, error) {
-	const pageInches = 11
-	c, _, err := image.DecodeConfig(bytes.NewReader(data))
-	if err != nil || c.Width > scanPixels/max(c.Height, 1) {
-		return scan{data: data}, nil
+// darkBelow is the shade of grey below which a pixel may be part of a rule or a background.
+const darkBelow = 170
+
+// clean removes what keeps OCR from reading a picture, and returns its rules.
+func clean(grey *image.Gray, dpi int) []image.Rectangle {
+	if 2*clearShading(grey, dpi) > len(grey.Pix) { // a negative, which may have shading of its own
+		clearShading(grey, dpi)
 	}
-	decoded, _, err := image.Decode(bytes.NewReader(data))
-	if err != nil {
-		return scan{data: data}, nil // OCR may still read it, or says why not
-	}
-	grey, ok := decoded.(*image.Gray)
-	if !ok {
-		grey = image.NewGray(decoded.Bounds())
-		for i := range grey.Pix {
-			grey.Pix[i] = 0xFF
-		}
-		draw.Draw(grey, grey.Rect, decoded, grey.Rect.Min, draw.Over)
-	}
-	rules := eraseRules(grey, max(max(c.Width, c.Height)/pageInches, 150))
-	if len(rules) == 0 {
-		return scan{data: data}, nil
-	}
-	data, err = encodeGrey(grey)
-	return scan{data, rules}, err
+	return eraseRules(grey, dpi)
 }
 
 func encodeGrey(grey *image.Gray) ([]byte, error) {
@@ -57,8 +39,7 @@ type raster struct {
 }
 
 func (r raster) dark(line, at int) bool {
-	const threshold = 170
-	return line >= 0 && line < r.lines && r.pix[line*r.across+at*r.along] < threshold
+	return line >= 0 && line < r.lines && r.pix[line*r.across+at*r.along] < darkBelow
 }
 
 // stroke is a run of dark pixels in a row or column.
