@@ -4,19 +4,23 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
 )
 
 // A table's lead is the lines above it that say what its numbers mean: its title, period and unit.
 const (
-	maxLeadBlocks = 6
-	maxTitleWords = 16
+	maxLeadBlocks  = 6
+	maxTitleWords  = 16
+	maxHeaderBytes = 300
 )
 
 var (
 	unitPhrase = regexp.MustCompile(`(?i)\b(thousands|millions|billions|in (thousand|million|billion|percent|tausend|millionen|%|[$€£]|usd|eur|gbp|chf)|` +
 		`tsd|mio|mrd|teur|milliers|millones|miles de|000s)\b|[$€£'’]000\b|[$€£] ?(m|bn|k)\)|单位|単位`)
+	year         = regexp.MustCompile(`\b(19|20)\d\d\b`)
+	figure       = regexp.MustCompile(`\d[.,]\d|[|:] \W{0,3}(\d{1,3}|\d{5,})[ )%]*(\||;|\n|$)`)
 	captionStart = regexp.MustCompile(`^\W*(?i:table|tab\.|tabelle|tableau|tabla|tabella|exhibit|schedule|表) ?[A-Z]{0,2}[-.]?\d`)
 )
 
@@ -24,6 +28,7 @@ var (
 type lead struct {
 	lines         []span
 	header        string
+	labels        []string // of its first rows
 	page, section int
 }
 
@@ -31,25 +36,16 @@ type lead struct {
 // its path are left out. A table that continues one of the page before inherits its lead.
 func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 	b, text := blocks[i], p.doc.Text
-	var lines []span
-	followsTable := false
-	for k := i - 1; k >= max(i-maxLeadBlocks, 0) && blocks[k].Page == b.Page; k-- {
-		line, more := p.leadLine(blocks[k], k == i-1)
-		inPath := blocks[k].Kind == pipeline.BlockHeading && slices.Contains(p.paths[len(p.paths)-1], headingText(text[blocks[k].Start:blocks[k].End]))
-		if line.start < line.end && !inPath {
-			lines = append(lines, line)
-		}
-		if !more {
-			followsTable = blocks[k].Kind == pipeline.BlockTable && p.last.section == len(p.paths)
-			break
-		}
-	}
+	lines, followsTable := p.linesAbove(blocks, i)
+	labels := rowLabels(text[max(b.Start, b.Header):b.End])
+	// One note often covers several tables, such as one for each year.
+	related := p.last.section == len(p.paths) && (followsTable || sharesRows(labels, p.last.labels))
 	header := text[b.Start:max(b.Start, b.Header)]
 	if p.last.header == header && header != "" && p.last.page == b.Page-1 && (len(lines) == 0 || len(lines) == 1 && !p.statesUnit(lines[0])) && p.last.section == len(p.paths) {
 		lines = slices.Concat(lines, p.last.lines)
-	} else if unit := slices.IndexFunc(p.last.lines, p.statesUnit); followsTable && unit >= 0 && !slices.ContainsFunc(lines, p.statesUnit) &&
+	} else if unit := slices.IndexFunc(p.last.lines, p.statesUnit); related && unit >= 0 && !slices.ContainsFunc(lines, p.statesUnit) &&
 		!slices.ContainsFunc(lines, p.isCaption) && !p.statesUnit(span{b.Start, min(b.End, b.Start+500)}) {
-		lines = append(lines, p.last.lines[unit]) // one note often covers several tables, such as one for each year
+		lines = append(lines, p.last.lines[unit])
 	}
 	// The unit comes first, then what is nearest.
 	var kept []span
@@ -62,8 +58,49 @@ func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 		}
 	}
 	slices.SortFunc(kept, func(a, b span) int { return a.start - b.start })
-	p.last = lead{kept, header, b.Page, len(p.paths)}
+	p.last = lead{kept, header, labels, b.Page, len(p.paths)}
 	return kept
+}
+
+// linesAbove returns the lines above table i that may be its lead, the nearest first, and whether
+// another table is above these.
+func (p *packer) linesAbove(blocks []pipeline.Block, i int) (lines []span, followsTable bool) {
+	for k := i - 1; k >= max(i-maxLeadBlocks, 0) && blocks[k].Page == blocks[i].Page; k-- {
+		line, more := p.leadLine(blocks[k], k == i-1)
+		inPath := blocks[k].Kind == pipeline.BlockHeading && slices.Contains(p.paths[len(p.paths)-1], headingText(p.doc.Text[blocks[k].Start:blocks[k].End]))
+		if line.start < line.end && !inPath {
+			lines = append(lines, line)
+		}
+		if !more {
+			return lines, blocks[k].Kind == pipeline.BlockTable
+		}
+	}
+	return lines, false
+}
+
+// rowLabels returns the first cells of the first rows, without their digits.
+func rowLabels(rows string) (labels []string) {
+	const most = 30
+	for row := range strings.Lines(rows) {
+		if end := strings.IndexAny(row, "|;"); end > 0 && end <= maxNameBytes {
+			labels = append(labels, strings.Join(strings.FieldsFunc(row[:end], func(r rune) bool { return !unicode.IsLetter(r) }), " "))
+		}
+		if len(labels) == most {
+			break
+		}
+	}
+	return slices.DeleteFunc(labels, func(label string) bool { return label == "" })
+}
+
+// sharesRows reports whether half of the labels of a table are in another one.
+func sharesRows(labels, others []string) bool {
+	shared := 0
+	for _, label := range labels {
+		if slices.Contains(others, label) {
+			shared++
+		}
+	}
+	return shared > 2 && 2*shared >= len(labels)
 }
 
 func (p *packer) statesUnit(s span) bool { return unitPhrase.MatchString(p.doc.Text[s.start:s.end]) }
@@ -78,6 +115,8 @@ func (p *packer) leadLine(b pipeline.Block, adjacent bool) (line span, more bool
 	switch {
 	case b.Kind == pipeline.BlockHeading:
 		return whole, true
+	case b.Kind == pipeline.BlockTable && adjacent && len(text) <= maxHeaderBytes && year.MatchString(text) && !figure.MatchString(text):
+		return whole, true // a header that was taken for a table of its own
 	case b.Kind != pipeline.BlockParagraph:
 		return span{}, false
 	case captionStart.MatchString(text) && cost(text) <= p.maxPlain/3:

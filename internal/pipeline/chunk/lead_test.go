@@ -47,3 +47,45 @@ func TestC4_EveryChunkOfATableHasItsTitleUnitAndHeader(t *testing.T) {
 		}
 	}
 }
+
+// statement makes a document of blocks. Those with a bar are tables, whose first line is the header.
+func statement(blocks ...string) *pipeline.Parsed {
+	doc := &pipeline.Parsed{}
+	for _, text := range blocks {
+		b := pipeline.Block{Kind: pipeline.BlockParagraph, Start: len(doc.Text), End: len(doc.Text) + len(text)}
+		if strings.Contains(text, "|") {
+			b.Kind, b.Header = pipeline.BlockTable, b.Start+strings.IndexByte(text, '\n')
+		}
+		doc.Text, doc.Blocks = doc.Text+text+"\n\n", append(doc.Blocks, b)
+	}
+	return doc
+}
+
+func TestC4_RowsKeepWhatTheirNumbersMean(t *testing.T) {
+	rows := func(value string) string {
+		return strings.Repeat("\nSales | "+value+"\nCosts | "+value+"\nResult | "+value, 40)
+	}
+	for name, c := range map[string]struct {
+		doc         *pipeline.Parsed
+		want, never string // in each chunk with the value 777
+	}{
+		"a row that is wider than a chunk":   {statement("Output (in millions)", "Grain"+strings.Repeat(" | Week", 400)+"\nRye"+strings.Repeat(" | 777", 400)), "Output (in millions)", ""},
+		"a period among the rows":            {statement("Item | Mill\nYear 2025" + rows("1") + "\nYear 2024" + rows("777")), "Year 2024", "Year 2025"},
+		"the same rows below a footnote":     {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | 2024"+rows("777")), "in millions", ""},
+		"other rows below a footnote":        {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | Staff"+strings.Repeat("\nMillers | 777", 200)), "Staff", "millions"},
+		"a header that is a table of itself": {statement("Spring | Autumn\n2024 | 2025", "Item | Mill"+rows("777")), "2024 | 2025", ""},
+	} {
+		seen := 0
+		for _, ch := range split(t, c.doc, chunk.DefaultOptions()) {
+			if !strings.Contains(ch.Text, "777") {
+				continue
+			}
+			if seen++; !strings.Contains(ch.Text, c.want) || c.never != "" && strings.Contains(ch.Text, c.never) && !strings.Contains(ch.Text, "| 1\n") {
+				t.Errorf("%s: chunk %d is %.100q", name, ch.Ordinal, ch.Text)
+			}
+		}
+		if seen < 2 {
+			t.Errorf("%s: %d chunks", name, seen)
+		}
+	}
+}

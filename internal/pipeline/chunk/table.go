@@ -62,13 +62,23 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 	} else {
 		rows[0].start = header.start
 	}
-	w := wideRows{packer: p, block: b, header: header, lines: names}
+	w := wideRows{packer: p, block: b, header: header, lines: names, lead: p.heads[leadID], above: p.heads[leadID].text}
 	if !strings.Contains(text[header.start:header.end], "|") || !strings.Contains(text[header.end:b.End], "|") {
 		w.lines = nil // the header is a title, and each row names its columns
+		if p.heads[id].cost <= p.maxPlain/3 {
+			w.lead = p.heads[id]
+		}
 	}
 	apart := large // start a new chunk, because the previous one lacks the header
+	period := id
 	for i, row := range rows {
-		size, again := cost(text[row.start:row.end]), id
+		if i+1 < len(rows) && namesPeriod(text, row, rows[i+1], header.end) {
+			period = id // a chunk that begins here has the row itself
+		}
+		if i > 0 && namesPeriod(text, rows[i-1], row, header.end) {
+			period = p.addHead(nil, 0, p.heads[id].text+strings.TrimSpace(text[max(rows[i-1].start, header.end):rows[i-1].end])+"\n")
+		}
+		size, again := cost(text[row.start:row.end]), period
 		if i == 0 && !large {
 			again = leadID // the chunk contains the original header
 		}
@@ -81,4 +91,12 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 		u.head, u.startsChunk = again, apart
 		apart = large
 	}
+}
+
+// namesPeriod reports whether a row is a subheading with a year, above a row with several cells. It
+// may begin with the table's header, which ends at an offset.
+func namesPeriod(text string, row, next span, headerEnd int) bool {
+	hasCells := func(s string) bool { return strings.Contains(s, " | ") || strings.Contains(s, "; ") }
+	line := text[max(row.start, headerEnd):row.end]
+	return len(line) <= maxNameBytes && !hasCells(line) && !strings.Contains(line, ": ") && hasCells(text[next.start:next.end]) && year.MatchString(line)
 }

@@ -15,6 +15,8 @@ const maxNameBytes = 100
 type wideRows struct {
 	*packer
 	block  pipeline.Block
+	lead   repeatedHeader // the table's title and unit
+	above  string         // the part of the lead that is not in the table
 	header span
 	lines  []span   // header lines; empty if each row names its columns
 	names  [][]name // their cells, parsed lazily
@@ -40,7 +42,7 @@ func (w *wideRows) add(row span) {
 	key := newName(text[parts[0].start:parts[0].end], len(w.lines) > 0)
 	parts[0].start = opening
 	for from := 0; from < len(parts); {
-		size := len(w.lines) * costWord // of the bars that close the names
+		size := w.lead.cost + len(w.lines)*costWord // with the bars that close the names
 		if from > 0 {
 			size += key.cost + w.nameCost(0)
 		}
@@ -123,10 +125,11 @@ func (w *wideRows) part(at span, context string) {
 	}
 	size := cost(w.doc.Text[at.start:at.end])
 	u := w.addUnit(w.block, at, size, false)
-	if len(w.lines) > 0 && at.start == w.header.start {
-		return // the original header precedes it
+	if at.start == w.header.start && w.header.end > at.start { // it has the original header
+		context = w.above
+	} else {
+		u.startsChunk = true
 	}
-	u.startsChunk = true
 	if size+cost(context) <= w.maxPlain && context != "" && w.chargeRepeat(len(context)) {
 		w.heads = append(w.heads, repeatedHeader{text: context, cost: cost(context), charged: true})
 		u.head = len(w.heads) - 1
@@ -136,6 +139,7 @@ func (w *wideRows) part(at span, context string) {
 // context returns the prefix for the cells [from, to) of a row with the given key.
 func (w *wideRows) context(key name, from, to int) string {
 	var b strings.Builder
+	b.WriteString(w.lead.text)
 	for _, names := range w.names {
 		if from > 0 && len(names) > 0 {
 			b.WriteString(names[0].text)
