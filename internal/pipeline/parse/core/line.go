@@ -3,6 +3,7 @@ package core
 import (
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // RunStyle is the formatting of a run of text that changes its meaning.
@@ -65,7 +66,8 @@ func (l *Line) separator(run string, style RunStyle) string {
 	digits := isDigitByte(before[len(before)-1]) && isDigitByte(run[0])
 	switch {
 	case style.Struck != l.last.Struck:
-		if IsSpaceByte(before[len(before)-1]) || strings.ContainsAny(run[:1], ".,;:!?)") || strings.HasSuffix(before, "(") {
+		last, _ := utf8.DecodeLastRuneInString(before)
+		if next, _ := utf8.DecodeRuneInString(run); IsSpace(last) || strings.ContainsRune(".,;:!?)]”’", next) || strings.ContainsRune("([“‘", last) {
 			return ""
 		}
 		return " "

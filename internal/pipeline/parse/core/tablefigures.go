@@ -100,7 +100,7 @@ func figureHeadRows(rows [][]string) int {
 			return 0 // a row of data without figures
 		}
 	}
-	if !spans {
+	if !spans || Filled(values(rows[end-1])) == 1 && Filled(values(rows[first])) > 2 { // the names of its columns may be numbers
 		return 0
 	}
 	return end

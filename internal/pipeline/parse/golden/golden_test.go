@@ -28,7 +28,8 @@ func read(t testing.TB, name string) []byte {
 }
 
 func TestFilesGiveTheirBlocksAndMarkdown_K4(t *testing.T) {
-	for name := range strings.FieldsSeq("report.docx stock.xlsx visit.pptx price.rtf prices.eml stock.csv filing.html notes.enex guide.mdx slack.json") {
+	const libreOffice = " report.odt report.doc report.rtf report.html report.epub stock.ods stock.xls visit.odp visit.ppt"
+	for name := range strings.FieldsSeq("report.docx stock.xlsx visit.pptx price.rtf prices.eml stock.csv filing.html notes.enex guide.mdx slack.json" + libreOffice) {
 		t.Run(name, func(t *testing.T) {
 			p := parsetest.MustParse(t, "mill/"+name, "", read(t, name))
 			chunks, err := chunk.Split(p, chunk.Options{TargetWords: 20, OverlapSentences: 1})

@@ -2,6 +2,7 @@ package htmldoc
 
 import (
 	"encoding/xml"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -20,13 +21,18 @@ func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	b := j.NewBuilder()
-	warnings := book.warnings
+	warnings, styles := book.warnings, classStyles{}
+	for _, part := range slices.Sorted(maps.Keys(book.sheets)) {
+		if css, err := j.Zip.Read(part); err == nil { // the text does not need it
+			styles.read(string(css))
+		}
+	}
 	for _, part := range book.spine {
 		if !j.Zip.Has(part) {
 			warnings = append(warnings, "some chapters listed in the book are missing")
 			continue
 		}
-		more, err := chapter(j, b, part)
+		more, err := chapter(j, b, part, styles)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +48,7 @@ func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
 }
 
 // chapter adds one XHTML file of the book.
-func chapter(j *core.Job, b *core.Builder, part string) (warnings []string, err error) {
+func chapter(j *core.Job, b *core.Builder, part string, styles classStyles) (warnings []string, err error) {
 	if err := j.Alive(); err != nil {
 		return nil, err
 	}
@@ -51,13 +57,14 @@ func chapter(j *core.Job, b *core.Builder, part string) (warnings []string, err 
 		return nil, err
 	}
 	t := core.DecodeText(raw, core.FirstOf(j.DeclaredCharset(core.KindXML, raw), j.DeclaredCharset(core.KindHTML, raw)))
-	_, err = Page(b, t.Text, false)
+	_, err = styledPage(b, t.Text, false, styles)
 	return t.Warnings, err
 }
 
 // epubBook is the package document of a book.
 type epubBook struct {
-	spine    []string // entry names in reading order
+	spine    []string        // entry names in reading order
+	sheets   map[string]bool // entry names of its style sheets
 	meta     map[string]string
 	warnings []string
 }
@@ -74,7 +81,7 @@ func epubPackage(a *core.Archive) (epubBook, error) {
 	if err != nil {
 		return epubBook{}, err
 	}
-	p := opfWalk{base: opf, items: map[string]string{}, book: epubBook{meta: map[string]string{}}}
+	p := opfWalk{base: opf, items: map[string]string{}, book: epubBook{meta: map[string]string{}, sheets: map[string]bool{}}}
 	if err := a.EachToken(opf, p.token); err != nil {
 		return epubBook{}, err
 	}
@@ -112,6 +119,9 @@ func (p *opfWalk) token(_ *core.XMLWalk, tok xml.Token) error {
 					href = plain
 				}
 				p.items[core.Attr(t, "id")] = core.Resolve(p.base, href)
+				if mt == "text/css" {
+					p.book.sheets[core.Resolve(p.base, href)] = true
+				}
 			}
 		case "itemref":
 			p.order = append(p.order, core.Attr(t, "idref"))

@@ -32,17 +32,22 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 
 // Page adds the text of a page. Of a page of a site it leaves out the navigation, unless that is all it has.
 func Page(b *core.Builder, src string, ofSite bool) (Head, error) {
+	return styledPage(b, src, ofSite, nil)
+}
+
+func styledPage(b *core.Builder, src string, ofSite bool, styles classStyles) (Head, error) {
 	doc, err := parseDOM(b.Job, src)
 	if err != nil {
 		return Head{}, err
 	}
+	styles.apply(doc)
 	head, before := readHead(doc), len(b.Blocks)
 	pruned := ofSite && dropNavigation(doc)
 	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
 		return Head{}, err
 	}
 	if pruned && len(b.Blocks) == before {
-		return Page(b, src, false)
+		return styledPage(b, src, false, styles)
 	}
 	head.needsScripts = b.Job.Depth == 0 && needsScripts(doc, b.Text.String())
 	return head, nil
@@ -188,15 +193,4 @@ func attribute(n *html.Node, name string) string {
 
 func hasAttribute(n *html.Node, name string) bool {
 	return slices.ContainsFunc(n.Attr, func(a html.Attribute) bool { return a.Key == name })
-}
-
-// styleOf is the value of a property in the element's own style, in lower case.
-func styleOf(n *html.Node, property string) string {
-	for rule := range strings.SplitSeq(attribute(n, "style"), ";") {
-		if name, value, _ := strings.Cut(rule, ":"); strings.EqualFold(strings.TrimSpace(name), property) {
-			value, _, _ = strings.Cut(value, "!")
-			return strings.ToLower(strings.TrimSpace(value))
-		}
-	}
-	return ""
 }

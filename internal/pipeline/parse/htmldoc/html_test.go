@@ -123,3 +123,9 @@ func TestC4_HostileSpansMakeFewCells(t *testing.T) {
 		t.Errorf("%d cells", cells)
 	}
 }
+
+func TestClassesOfAStyleSheetStrikeAndRaiseText_K4(t *testing.T) {
+	const page = `<style>/* prices */ .was, b.x { text-decoration: line-through } i.up{vertical-align:super} @media print { .now { text-decoration: line-through } }</style>
+<p><span class="a was">90</span><span class="now x">70</span> for 2<i class=up>5</i> or 3<span style="font-size:6pt;position:relative;top:-3pt;vertical-align:baseline">4</span>`
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.html", "", []byte(page)), "p ~~90~~ 70 for 2^5 or 3^4")
+}

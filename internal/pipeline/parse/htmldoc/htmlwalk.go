@@ -58,19 +58,6 @@ func (w *htmlWalk) write(text string) {
 
 func (w *htmlWalk) space() { w.inline.Add(" ", core.RunStyle{}) }
 
-// runStyle returns the style of the text in n, whose parent has the style outer.
-func runStyle(n *html.Node, outer core.RunStyle) core.RunStyle {
-	var shift, decoration string
-	if hasAttribute(n, "style") {
-		shift, decoration = styleOf(n, "vertical-align"), core.FirstOf(styleOf(n, "text-decoration"), styleOf(n, "text-decoration-line"))
-	}
-	return core.RunStyle{
-		Raised:  outer.Raised || n.DataAtom == atom.Sup || shift == "super",
-		Lowered: outer.Lowered || n.DataAtom == atom.Sub || shift == "sub",
-		Struck:  outer.Struck || n.DataAtom == atom.Del || n.DataAtom == atom.S || n.DataAtom == atom.Strike || strings.Contains(decoration, "line-through"),
-	}
-}
-
 // element handles one element by its role.
 func (w *htmlWalk) element(n *html.Node) error {
 	defer func(outer core.RunStyle) { w.style = outer }(w.style)

@@ -65,7 +65,7 @@ func odfStyleOf(n *core.XMLNode) odfStyle {
 		display: core.FirstOf(n.At("text-properties").Attribute("display"), n.At("table-properties").Attribute("display")),
 	}
 	s.font = strings.TrimRight(core.FirstOf(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")), "1")
-	s.strike = n.At("text-properties").Attribute("text-line-through-style")
+	s.strike = core.FirstOf(n.At("text-properties").Attribute("text-line-through-style"), n.At("text-properties").Attribute("text-line-through-type"))
 	shift, _, _ := strings.Cut(n.At("text-properties").Attribute("text-position"), " ")
 	s.raised = shift == "super" || core.XMLInt(strings.TrimSuffix(shift, "%"), 0) > 0
 	name := core.FirstOf(n.Attribute("display-name"), strings.ReplaceAll(n.Attribute("name"), "_20_", " "))

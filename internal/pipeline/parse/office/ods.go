@@ -87,13 +87,14 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 	column, times := s.column, odfCount(cell, "number-columns-repeated")
 	s.column = min(column+times, odsEdge)
 	var shown []string
+	style := odfStyle{strike: s.styles.resolve("table-cell", core.Attr(cell, "style-name")).strike}
 	err := w.Children(func(e xml.StartElement) error {
 		switch e.Name.Local {
 		case "annotation":
 			return s.comment(w, "Comment on "+cellName(s.row, column))
 		case "p", "h":
 			p := &odfParagraph{after: s.notes}
-			err := s.inlines(w, p, odfStyle{})
+			err := s.inlines(w, p, style)
 			shown = append(shown, p.text.String())
 			s.spent -= p.text.Len() // counted when the cell is put
 			return err

@@ -3,6 +3,7 @@ package office
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
@@ -131,6 +132,7 @@ func (s *pptSheet) emit(t pptText) error {
 	for p := range s.paragraphs(t) {
 		var err error
 		switch {
+		case s.notes && t.fields[0] && p.text == strconv.Itoa(s.b.Page): // the number of the page
 		case s.notes:
 			err = s.b.Paragraph(p.text)
 		case t.role == pptSubtitle:

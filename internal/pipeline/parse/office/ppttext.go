@@ -46,6 +46,7 @@ type pptRuns struct {
 	level, bullet    int // bullet: 1 has one, -1 has none, 0 as the master says
 	font, symbolFont int
 	bold             bool
+	style            core.RunStyle
 	numbering        int // which of the text's numberings holds
 }
 
@@ -67,7 +68,7 @@ func (r *pptRuns) paragraphAt(at int) {
 }
 
 func (r *pptRuns) characterAt(at int) {
-	const font, otherFonts, symbolFont, sizeAndPlace, colour = 1 << 16, 3 << 21, 1 << 23, 0xA0000, 1 << 18
+	const font, otherFonts, symbolFont, fontSize, colour, shift = 1 << 16, 3 << 21, 1 << 23, 1 << 17, 1 << 18, 1 << 19
 	for r.end <= at && len(r.rest) >= 8 {
 		o := r.rest
 		mask, size := o.I32(4), 8
@@ -81,7 +82,10 @@ func (r *pptRuns) characterAt(at int) {
 		if size += 2 * bits.OnesCount(uint(mask&otherFonts)); mask&symbolFont != 0 {
 			r.symbolFont, size = o.U16(size), size+2
 		}
-		r.rest = o.From(size + 2*bits.OnesCount(uint(mask&sizeAndPlace)) + 4*min(mask&colour, 1))
+		if size, r.style = size+2*min(mask&fontSize, 1)+4*min(mask&colour, 1), (core.RunStyle{}); mask&shift != 0 {
+			r.style, size = core.RunStyle{Raised: o.I16(size) > 0, Lowered: o.I16(size) < 0}, size+2
+		}
+		r.rest = o.From(size)
 	}
 }
 
@@ -139,9 +143,15 @@ func (t pptText) units() []uint16 {
 
 // shown is the text from a place on as it is seen.
 func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) string {
-	var out strings.Builder
+	var line core.Line
+	var out strings.Builder // the current run
+	style := chars.style
 	for i := from; i < len(units); i++ {
-		chars.characterAt(i)
+		if chars.characterAt(i); chars.style != style {
+			line.Add(out.String(), style)
+			out.Reset()
+			style = chars.style
+		}
 		c := rune(units[i])
 		switch number, field := t.fields[i]; {
 		case number:
@@ -158,7 +168,8 @@ func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) s
 			out.WriteRune(p.glyphs(chars.font).show(c))
 		}
 	}
-	return out.String()
+	line.Add(out.String(), style)
+	return line.String()
 }
 
 // pptNumberingAt reads the nth of the formats that PowerPoint 2000 added. The scheme is -1 without numbers.

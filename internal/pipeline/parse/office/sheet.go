@@ -20,9 +20,10 @@ type workbook struct {
 	*officeReader
 	b        *core.Builder
 	date1904 bool
-	shared   []string             // texts that cells have by number
-	codes    map[int]string       // number formats by their id
-	styles   []uint16             // ids of number formats by style
+	shared   []richText     // texts that cells have by number
+	codes    map[int]string // number formats by their id
+	styles   []cellStyle
+	fonts    []core.RunStyle
 	formats  map[int]numberFormat // those in use
 	slots    int                  // cells laid out so far, empty ones too
 	margins  *regexp.Regexp
@@ -75,7 +76,7 @@ func (w *workbook) format(style int) numberFormat {
 	if style < 0 || style >= len(w.styles) {
 		return nil
 	}
-	id := int(w.styles[style])
+	id := int(w.styles[style].format)
 	f, known := w.formats[id]
 	if !known {
 		f = parseNumberFormat(core.OrDefault(w.codes[id], builtinFormat(id)))
@@ -87,7 +88,7 @@ func (w *workbook) format(style int) numberFormat {
 }
 
 func (w *workbook) number(v float64, style int) string {
-	return w.format(style).show(v, plainNumber(v), w.date1904)
+	return w.styled(plainText(w.format(style).show(v, plainNumber(v), w.date1904)), style)
 }
 
 // writtenNumber is for a number that the file has as text, which may have more digits than
@@ -104,10 +105,10 @@ func (w *workbook) writtenNumber(text string, f numberFormat) string {
 	return f.show(v, text, w.date1904)
 }
 
-func (w *workbook) sharedText(i int) string {
+func (w *workbook) sharedText(i int) richText {
 	if i < 0 || i >= len(w.shared) {
 		w.warn("cells whose text is missing from the file were skipped")
-		return ""
+		return richText{}
 	}
 	return w.shared[i]
 }

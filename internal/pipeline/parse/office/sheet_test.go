@@ -199,7 +199,7 @@ func xlsbWith(t testing.TB, sheet string) []byte {
 	return parsetest.MakeZip(t,
 		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtSheet, int64(0), "worksheet", "Stock")},
 		parsetest.Entry{"xl/_rels/workbook.bin.rels", sheetRelations("worksheet", "one.bin")},
-		parsetest.Entry{"xl/styles.bin", xlsbRecord(brtFormat, 170, "d/m/y") + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 170)},
+		parsetest.Entry{"xl/styles.bin", xlsbRecord(brtFormat, 170, "d/m/y") + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 170, 0)},
 		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSharedItem, byte(0), "Item")},
 		parsetest.Entry{"xl/one.bin", sheet})
 }
@@ -212,6 +212,18 @@ func xlsbSheet() string {
 func TestXLSBGivesItsCells_K4(t *testing.T) {
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsb", "", xlsbWith(t, xlsbSheet())), "h1@1 Stock\ntable@1 Item: Żyto; Due: 2024-02-01")
 	parsetest.WantReason(t, core.FromBytes("a.xlsb", "", xlsbWith(t, xlsbSheet()[:17])), core.ReasonMalformed)
+}
+
+func TestXLSBMarksStruckTextAndExponents_K4(t *testing.T) {
+	font := func(flags, script int) string { return xlsbRecord(brtFont, 220, flags, 400, script) }
+	book := parsetest.MakeZip(t,
+		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtSheet, int64(0), "worksheet", "Stock")},
+		parsetest.Entry{"xl/_rels/workbook.bin.rels", sheetRelations("worksheet", "one.bin")},
+		parsetest.Entry{"xl/styles.bin", font(0, 0) + font(8, 0) + font(0, 1) + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 0, 0) + xlsbRecord(brtStyle, 0, 0, 1)},
+		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSharedItem, byte(1), "9070", int32(1), 2, 0)},
+		parsetest.Entry{"xl/one.bin", xlsbRecord(brtRow, int32(0)) + xlsbRecord(brtSharedText, int32(0), int32(1), int32(0)) +
+			xlsbRecord(brtRichText, int64(1), byte(1), "106", int32(1), 2, 2) + xlsbRecord(brtReal, int32(2), int32(1), 5.0)})
+	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsb", "", book), "h1@1 Stock\ntable@1 ~~90~~ 70 | 10^6 | ~~5~~")
 }
 
 const sheetMLSample = `<?xml version="1.0"?><Workbook xmlns="urn:schemas-microsoft-com:office:spreadsheet" xmlns:ss="urn:schemas-microsoft-com:office:spreadsheet">

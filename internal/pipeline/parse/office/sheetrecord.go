@@ -103,19 +103,19 @@ func (r *sheetRecord) chars(n int, wide bool) string {
 	return string(utf16.Decode(units))
 }
 
-// unicode reads a text of BIFF8 from behind its count, with what follows it of fonts and phonetics.
-func (r *sheetRecord) unicode(n int) string {
+// unicode reads a text of BIFF8 from behind its count, and returns it with the fonts of its runs.
+func (r *sheetRecord) unicode(n int) (text string, runs []byte) {
 	if n == 0 && r.empty() {
-		return ""
+		return "", nil
 	}
-	flags, after := r.u8(), 0
+	flags, count, phonetics := r.u8(), 0, 0
 	if flags&8 != 0 {
-		after = 4 * r.u16()
+		count = r.u16()
 	}
 	if flags&4 != 0 {
-		after += max(r.i32(), 0)
+		phonetics = max(r.i32(), 0)
 	}
-	text := r.chars(n, flags&1 != 0)
-	r.take(after)
-	return text
+	text, runs = r.chars(n, flags&1 != 0), r.take(4*count)
+	r.take(phonetics)
+	return text, runs
 }

@@ -23,7 +23,7 @@ type sheetML struct {
 func ParseSpreadsheetML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	s := &sheetML{workbook: newWorkbook(j), walk: j.NewXMLWalk(strings.NewReader(t.Text)), meta: map[string]string{}, byName: map[string]int{}}
 	s.walk.Dec.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // decoded already
-	s.styles = []uint16{0}
+	s.styles = []cellStyle{{}}
 	err := s.walk.Each(func(tok xml.Token) error {
 		e, ok := tok.(xml.StartElement)
 		if !ok {
@@ -66,7 +66,7 @@ func (s *sheetML) style(e xml.StartElement) error {
 		if e.Name.Local == "NumberFormat" && len(s.styles) < maxCodes {
 			id := len(s.styles)
 			s.defineFormat(id, namedNumberFormat(core.Attr(e, "Format")))
-			s.styles, s.byName[name] = append(s.styles, uint16(id)), id
+			s.styles, s.byName[name] = append(s.styles, cellStyle{format: uint16(id)}), id
 		}
 		return nil
 	})

@@ -20,6 +20,7 @@ const (
 	biffNote       = 0x1C
 	biffDate1904   = 0x22
 	biffPassword   = 0x2F
+	biffFont       = 0x31
 	biffContinue   = 0x3C
 	biffCodePage   = 0x42
 	biffObject     = 0x5D
@@ -163,7 +164,8 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 // text reads a text from behind its count.
 func (x *xlsReader) text(r *sheetRecord, n int) string {
 	if !x.old {
-		return r.unicode(n)
+		text, _ := r.unicode(n)
+		return text
 	}
 	return x.pages.decode(x.codePage, r.take(n))
 }
@@ -188,9 +190,14 @@ func (x *xlsReader) global(r *sheetRecord) error {
 		} else {
 			x.defineFormat(id, x.text(r, r.u16()))
 		}
+	case biffFont:
+		const unusedID = 4
+		if len(x.fonts) == unusedID {
+			x.fonts = append(x.fonts, core.RunStyle{})
+		}
+		return x.defineFont(r, 4)
 	case biffStyle:
-		r.take(2)
-		return appendBounded(&x.styles, uint16(r.u16()))
+		return appendBounded(&x.styles, cellStyle{font: uint16(r.u16()), format: uint16(r.u16())})
 	case biffSheet:
 		const macros = 6
 		if at, state, kind := r.i32(), r.u8(), r.u8(); kind != macros {
@@ -201,7 +208,7 @@ func (x *xlsReader) global(r *sheetRecord) error {
 		}
 	case biffShared:
 		for r.take(8); !r.empty() && !r.short; { // some programs write wrong counts
-			if err := appendBounded(&x.shared, r.unicode(r.u16())); err != nil {
+			if err := appendBounded(&x.shared, x.withRuns(r.unicode(r.u16()))); err != nil {
 				return err
 			}
 		}
@@ -243,9 +250,9 @@ func (x *xlsReader) cell(r *sheetRecord) string {
 	style := r.u16()
 	switch r.kind {
 	case biffSharedCell:
-		return x.sharedText(r.i32())
+		return x.styled(x.sharedText(r.i32()), style)
 	case biffLabel, biffRichLabel:
-		return x.text(r, r.u16())
+		return x.styled(plainText(x.text(r, r.u16())), style)
 	case biffNumber:
 		return x.number(r.float(), style)
 	case biffRk:

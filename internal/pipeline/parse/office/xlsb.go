@@ -27,6 +27,7 @@ const (
 	brtFormulaError  = 11
 	brtShortBlank    = 12 // to 18: as 1 to 7, in the next column
 	brtSharedItem    = 19
+	brtFont          = 43
 	brtFormat        = 44
 	brtStyle         = 47
 	brtRichText      = 62
@@ -113,11 +114,13 @@ func (x xlsbReader) cellStyles(part string) error {
 		switch {
 		case r.kind == brtFormat:
 			x.defineFormat(r.u16(), r.wide())
+		case r.kind == brtFont:
+			return x.defineFont(r, 2)
 		case r.kind == brtCellStyles, r.kind == brtCellStylesEnd:
 			ofCells = r.kind == brtCellStyles
 		case r.kind == brtStyle && ofCells:
 			r.take(2)
-			return appendBounded(&x.styles, uint16(r.u16()))
+			return appendBounded(&x.styles, cellStyle{format: uint16(r.u16()), font: uint16(r.u16())})
 		}
 		return nil
 	})
@@ -128,9 +131,18 @@ func (x xlsbReader) sharedTexts(part string) error {
 		if r.kind != brtSharedItem {
 			return nil
 		}
-		r.take(1)
-		return appendBounded(&x.shared, r.wide())
+		return appendBounded(&x.shared, x.richText(r))
 	})
+}
+
+// richText reads a text that may be followed by the fonts of its runs.
+func (x xlsbReader) richText(r *sheetRecord) richText {
+	flags, text := r.u8(), r.wide()
+	if flags&1 == 0 || len(r.data) < 4 {
+		return plainText(text)
+	}
+	count := max(r.i32(), 0)
+	return x.withRuns(text, r.take(4*min(count, len(r.data)/4)))
 }
 
 func (x xlsbReader) sheetCells(part string) error {
@@ -173,12 +185,11 @@ func (x xlsbReader) cell(r *sheetRecord, kind int) string {
 	case brtBool, brtFormulaBool:
 		return truthCell(r.u8() != 0)
 	case brtText, brtFormulaText:
-		return r.wide()
+		return x.styled(plainText(r.wide()), style)
 	case brtRichText:
-		r.take(1)
-		return r.wide()
+		return x.styled(x.richText(r), style)
 	case brtSharedText:
-		return x.sharedText(r.i32())
+		return x.styled(x.sharedText(r.i32()), style)
 	}
 	return ""
 }

@@ -124,6 +124,16 @@ func (x xlsxReader) book(part string) (sheets []packedSheet, err error) {
 
 func (x xlsxReader) cellStyles(part string) error {
 	return x.elements(part, func(w *core.XMLWalk, list xml.StartElement) error {
+		if list.Name.Local == "fonts" {
+			return w.Children(func(xml.StartElement) error {
+				var font core.RunStyle
+				err := w.Children(func(e xml.StartElement) error {
+					setRunStyle(&font, e)
+					return nil
+				})
+				return errors.Join(err, appendBounded(&x.fonts, font))
+			})
+		}
 		if list.Name.Local != "numFmts" && list.Name.Local != "cellXfs" {
 			return nil
 		}
@@ -133,7 +143,7 @@ func (x xlsxReader) cellStyles(part string) error {
 				x.defineFormat(id, core.Attr(e, "formatCode"))
 				return nil
 			}
-			return appendBounded(&x.styles, uint16(id))
+			return appendBounded(&x.styles, cellStyle{uint16(id), uint16(core.XMLInt(core.Attr(e, "fontId"), 0))})
 		})
 	})
 }
@@ -149,29 +159,43 @@ func (x xlsxReader) sharedTexts(part string) error {
 }
 
 // cellRuns reads a text of runs, without the hints at how it is spoken.
-func cellRuns(w *core.XMLWalk) (string, error) {
+func cellRuns(w *core.XMLWalk) (richText, error) {
 	var all core.Line
 	var style core.RunStyle
 	var child func(xml.StartElement) error
+	inherited := -1
 	child = func(e xml.StartElement) error {
-		switch val := core.Attr(e, "val"); e.Name.Local {
+		switch e.Name.Local {
 		case "r", "rPr":
-			style = core.RunStyle{}
+			if style = (core.RunStyle{}); e.Name.Local == "rPr" && inherited < 0 {
+				inherited = len(unescapeCell(all.String()))
+			}
 			return w.Children(child)
-		case "strike":
-			style.Struck = val == "" || core.XMLTrue(val)
-		case "vertAlign":
-			style.Raised, style.Lowered = val == "superscript", val == "subscript"
 		case "t":
 			return w.Mixed(child, func(t xml.CharData) error {
 				all.Add(string(t), style)
 				return nil
 			})
 		}
+		setRunStyle(&style, e)
 		return nil
 	}
 	err := w.Children(child)
-	return unescapeCell(all.String()), err
+	out := plainText(unescapeCell(all.String()))
+	if inherited >= 0 {
+		out.inherited = min(inherited, out.inherited)
+	}
+	return out, err
+}
+
+// setRunStyle applies a property of a font.
+func setRunStyle(style *core.RunStyle, e xml.StartElement) {
+	switch val := core.Attr(e, "val"); e.Name.Local {
+	case "strike":
+		style.Struck = val == "" || core.XMLTrue(val)
+	case "vertAlign":
+		style.Raised, style.Lowered = val == "superscript", val == "subscript"
+	}
 }
 
 // unescapeCell reads _x000D_, which is how a character is written that XML cannot hold.
@@ -231,8 +255,9 @@ func (x xlsxReader) sheetCells(part string) error {
 
 // cell reads the rest of a cell.
 func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
-	var value, inline string
-	formula := false
+	var value string
+	var inline richText
+	formula, style := false, core.XMLInt(core.Attr(c, "s"), 0)
 	err := w.Children(func(e xml.StartElement) (err error) {
 		switch e.Name.Local {
 		case "v":
@@ -245,23 +270,23 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
 		return err
 	})
 	switch kind := core.Attr(c, "t"); {
-	case err != nil || inline != "":
-		return inline, err
+	case err != nil || inline.text != "":
+		return x.styled(inline, style), err
 	case value == "":
 		if formula && kind != "str" {
 			x.warn(warnNoResults)
 		}
 		return "", nil
 	case kind == "s":
-		return x.sharedText(core.XMLInt(value, -1)), nil
+		return x.styled(x.sharedText(core.XMLInt(value, -1)), style), nil
 	case kind == "b":
 		return truthCell(core.XMLTrue(value)), nil
 	case kind == "d":
 		return isoCell(value), nil
 	case kind == "" || kind == "n":
-		return x.writtenNumber(value, x.format(core.XMLInt(core.Attr(c, "s"), 0))), nil
+		return x.styled(plainText(x.writtenNumber(value, x.format(style))), style), nil
 	}
-	return unescapeCell(value), nil
+	return x.styled(plainText(unescapeCell(value)), style), nil
 }
 
 const warnNoResults = "formulas without cached results were skipped; open the file in Excel or LibreOffice and save it again"
@@ -287,7 +312,7 @@ func (x xlsxReader) comments(part string) error {
 			row, column, _ := cellAddress(core.Attr(e, "ref"))
 			return w.Children(func(xml.StartElement) error {
 				text, err := cellRuns(w)
-				return errors.Join(err, x.listedComment(row, column, authors, core.XMLInt(core.Attr(e, "authorId"), -1), text))
+				return errors.Join(err, x.listedComment(row, column, authors, core.XMLInt(core.Attr(e, "authorId"), -1), text.text))
 			})
 		}
 		return nil

@@ -1,4 +1,4 @@
-"""Writes the golden files. Needs python-docx, openpyxl and python-pptx; run it in this directory.
+"""Writes the golden files. Needs python-docx, openpyxl, python-pptx and LibreOffice; run it in this directory.
 
 Then run `go test .. -update`, and review the changes to the .golden files.
 """
@@ -6,6 +6,8 @@ Then run `go test .. -update`, and review the changes to the .golden files.
 import csv
 import datetime
 import io
+import os
+import subprocess
 import zipfile
 from email.message import EmailMessage
 
@@ -14,6 +16,7 @@ import openpyxl
 import pptx
 from openpyxl.cell.rich_text import CellRichText, TextBlock
 from openpyxl.cell.text import InlineFont
+from openpyxl.styles import Font
 from pptx.util import Inches
 
 STATEMENT = [
@@ -67,6 +70,9 @@ def sheet() -> None:
     for row in STOCK:
         s.append(row)
     s.append([CellRichText(TextBlock(InlineFont(strike=True), "Oats"), "Barley"), datetime.date(2025, 5, 2), 3])
+    s.append([CellRichText("Emmer ", TextBlock(InlineFont(strike=False), "or einkorn")), datetime.date(2025, 6, 1), 9])
+    s["A6"].font = s["C6"].font = Font(strike=True)
+    s.append(["Grains", datetime.date(2025, 7, 1), CellRichText("10", TextBlock(InlineFont(vertAlign="superscript"), "6"))])
     s = book.create_sheet("Output")
     for row in [["Tonnes ground"], ["Grain", "2024", None, "2025", None], [None, "Plan", "Actual", "Plan", "Actual"], ["Rye", 40, 38, 42, 45], ["Spelt", 9, 11, 12, 12]]:
         s.append(row)
@@ -86,6 +92,8 @@ def slides() -> None:
         run.font._rPr.attrib.update(style)
     slide.notes_slide.notes_text_frame.text = "Mention the new wheel."
     slide = deck.slides.add_slide(deck.slide_layouts[5])
+    for layout in [layout for layout in deck.slide_layouts if not layout.used_by_slides]:
+        deck.slide_layouts.remove(layout)
     slide.shapes.title.text = "Visitors"
     rows = [["Day", "Adults", "", "Children", ""], ["", "Booked", "Came", "Booked", "Came"], ["Saturday", "80", "74", "30", "33"], ["Sunday", "60", "61", "25", "19"]]
     t = slide.shapes.add_table(4, 5, Inches(1), Inches(2), Inches(8), Inches(3)).table
@@ -113,7 +121,16 @@ def table_and_mail() -> None:
         f.write(m.as_bytes())
 
 
+def convert(source: str, *extensions: str) -> None:
+    for extension in extensions:
+        subprocess.run(["soffice", "--headless", "--convert-to", extension, source], check=True)
+
+
 word()
 sheet()
 slides()
+convert("report.docx", "odt", "doc", "rtf", "html", "epub", "pdf")
+os.replace("report.pdf", "../../pdf/testdata/writer.pdf")
+convert("stock.xlsx", "ods", "xls")
+convert("visit.pptx", "odp", "ppt")
 table_and_mail()

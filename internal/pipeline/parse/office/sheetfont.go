@@ -1,0 +1,72 @@
+package office
+
+import (
+	"strings"
+	"unicode/utf16"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// cellStyle is the ids of a number format and a font.
+type cellStyle struct{ format, font uint16 }
+
+// richText is the text of a cell with its runs marked. Its first bytes have the font of the cell.
+type richText struct {
+	text      string
+	inherited int
+}
+
+func plainText(text string) richText { return richText{text, len(text)} }
+
+// defineFont reads the record of a font in XLS or XLSB. They differ in what precedes its script.
+func (w *workbook) defineFont(r *sheetRecord, beforeScript int) error {
+	const struck, raised, lowered = 8, 1, 2
+	r.take(2)
+	flags := r.u16()
+	r.take(beforeScript)
+	script := r.u16()
+	return appendBounded(&w.fonts, core.RunStyle{Struck: flags&struck != 0, Raised: script == raised, Lowered: script == lowered})
+}
+
+func (w *workbook) font(id int) core.RunStyle {
+	if id < 0 || id >= len(w.fonts) {
+		return core.RunStyle{}
+	}
+	return w.fonts[id]
+}
+
+// withRuns marks a text by the runs of a binary workbook, each an offset in UTF-16 and a font.
+func (w *workbook) withRuns(text string, runs core.Octets) richText {
+	if len(runs) < 4 {
+		return plainText(text)
+	}
+	units := utf16.Encode([]rune(text))
+	from := min(runs.U16(0), len(units))
+	var line core.Line
+	line.Add(string(utf16.Decode(units[:from])), core.RunStyle{})
+	inherited := line.Len()
+	for ; len(runs) >= 4; runs = runs.From(4) {
+		to := len(units)
+		if len(runs) >= 8 {
+			to = max(from, min(runs.U16(4), to))
+		}
+		line.Add(string(utf16.Decode(units[from:to])), w.font(runs.U16(2)))
+		from = to
+	}
+	return richText{line.String(), inherited}
+}
+
+// styled returns the text of a cell in a style.
+func (w *workbook) styled(t richText, style int) string {
+	if style < 0 || style >= len(w.styles) || !w.font(int(w.styles[style].font)).Struck {
+		return t.text
+	}
+	first, rest := t.text[:t.inherited], t.text[t.inherited:]
+	if marked, ok := strings.CutPrefix(strings.TrimLeft(rest, " "), "~~"); ok && core.HasText(first) {
+		return "~~" + first + strings.Repeat(" ", len(rest)-len(marked)-2) + marked // one struck stretch
+	}
+	var line core.Line
+	line.Add(first, core.RunStyle{Struck: true})
+	line.Add(rest, core.RunStyle{})
+	return line.String()
+}
