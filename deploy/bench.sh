@@ -2,7 +2,7 @@
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
 # print the format that benchstat reads; cmd/internal/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 browse footprint backup store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -15,9 +15,9 @@ go build -o "$granary" ./cmd/granary
 
 if [ -n "${BENCH_LARGE:-}" ]; then
 	export GRANARY_BENCH_LARGE=1
-	p1_time=25x p2_time=50000x p3_docs=10000 p3_latency=5000 p4_time=1s p5_tenants=100000 store_time=20000x bulk_time=50x p6_lasts=30s p7_kills=30 p9_chunks=1000,10000,100000
+	p1_time=25x p2_time=50000x p3_docs=10000 p3_latency=5000 p4_time=1s p5_tenants=100000 store_time=20000x bulk_time=50x p6_lasts=30s p7_kills=30 p9_chunks=1000,10000,100000 d5_tenants=1000
 else
-	p1_time=7x p2_time=10000x p3_docs=2000 p3_latency=500 p4_time=200ms p5_tenants=10000 store_time=3000x bulk_time=8x p6_lasts=10s p7_kills=6 p9_chunks=1000,10000
+	p1_time=7x p2_time=10000x p3_docs=2000 p3_latency=500 p4_time=200ms p5_tenants=10000 store_time=3000x bulk_time=8x p6_lasts=10s p7_kills=6 p9_chunks=1000,10000 d5_tenants=50
 fi
 
 # One part that fails must not cost the results of the others.
@@ -25,7 +25,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 browse footprint backup store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -77,6 +77,7 @@ part p4 gobench "hybrid, 10,000 chunks of 384 dimensions of which 1 % changed si
 part p5 "$bench" idle -tenants "$p5_tenants"
 part p6 "$bench" placement
 part p6 "$bench" scale -granary "$granary" -lasts "$p6_lasts"
+part d5 "$bench" cluster -granary "$granary" -tenants "$d5_tenants" -chunks "${d5_tenants}000"
 part p7 "$bench" failover -granary "$granary" -kills "$p7_kills"
 part p8 "$bench" quota
 part p9 "$bench" engine -idle 15s -granary "$granary" -chunks "$p9_chunks" -peer-up-to 100000

@@ -103,13 +103,16 @@ func (c *corpus) document(doc, chunks int) string {
 
 // question has nine words: two of some passage's topic, one that is frequent and no stop word,
 // and three as they come. Two numbers next to never give the same question.
-func (c *corpus) question(n, chunks int) string {
+func (c *corpus) question(n, chunks int) string { return c.questionIn(n, 0, chunks) }
+
+// questionIn is a question about one of the passages first to first+chunks-1.
+func (c *corpus) questionIn(n, first, chunks int) string {
 	if c.realOnly {
 		return c.realQuestion(n)
 	}
 	const firstFrequent, frequent = 65, 30 // ranks
 	r := rand.New(rand.NewPCG(uint64(n), 4))
-	topic := c.topicOf(r.IntN(chunks))
+	topic := c.topicOf(first + r.IntN(chunks))
 	out := []string{"how does the", c.topicWord(r, topic), c.general[firstFrequent+r.IntN(frequent)], c.topicWord(r, topic)}
 	for range 3 {
 		out = append(out, c.general[zipf(r, len(c.general))])

@@ -110,8 +110,10 @@ func (r resident) String() string {
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-func (s *engineServer) resident() (resident, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
+func (s *engineServer) resident() (resident, error) { return residentOf(s.cmd.Process.Pid) }
+
+func residentOf(pid int) (resident, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	sizes := make(map[string]int64)
 	for line := range strings.Lines(string(status)) {
 		if f := strings.Fields(line); len(f) == 3 {

@@ -25,6 +25,7 @@ import (
 // loopback addresses.
 type fleet struct {
 	binary, dir string
+	kept        bool     // dir outlives the fleet
 	flags       []string // more, for each node
 	pg          *pgtest.Server
 	store       *postgres.Store // to look at the view
@@ -49,17 +50,24 @@ const (
 	certainEnd = 10 * time.Second // for a killed process to be gone
 )
 
-func newFleet(ctx context.Context, binary string) (f *fleet, err error) {
-	f = &fleet{binary: binary, tables: protocol.NewTables(protocol.DefaultTableConfig(), 2)}
+func newFleet(ctx context.Context, binary string) (*fleet, error) { return newFleetIn(ctx, binary, "") }
+
+// newFleetIn keeps the database and the nodes' folders in dir, or in a temporary folder if that is empty.
+// The settings are PostgreSQL's.
+func newFleetIn(ctx context.Context, binary, dir string, settings ...string) (f *fleet, err error) {
+	f = &fleet{binary: binary, dir: dir, kept: dir != "", tables: protocol.NewTables(protocol.DefaultTableConfig(), 2)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.close())
 		}
 	}()
-	if f.dir, err = os.MkdirTemp("", "granary-bench-"); err != nil {
+	options := pgtest.Options{TCP: true, Fsync: true, Settings: settings}
+	if f.kept {
+		options.Home = filepath.Join(dir, "postgres")
+	} else if f.dir, err = os.MkdirTemp("", "granary-bench-"); err != nil {
 		return f, err
 	}
-	f.pg, err = pgtest.Start(ctx, pgtest.Options{TCP: true, Fsync: true})
+	f.pg, err = pgtest.Start(ctx, options)
 	return f, err
 }
 
@@ -67,7 +75,7 @@ func newFleet(ctx context.Context, binary string) (f *fleet, err error) {
 func (f *fleet) add(ctx context.Context) (*member, error) {
 	m := &member{name: fmt.Sprintf("n%d", len(f.members)+1)}
 	data := filepath.Join(f.dir, m.name)
-	if err := os.Mkdir(data, 0o700); err != nil {
+	if err := os.MkdirAll(data, 0o700); err != nil {
 		return nil, err
 	}
 	var ports [3]string
@@ -213,6 +221,25 @@ func (f *fleet) await(ctx context.Context, what string, ok func() (bool, error))
 	}
 }
 
+// restart stops all nodes gracefully, and starts them again.
+func (f *fleet) restart(ctx context.Context) error {
+	for _, m := range f.members {
+		if err := m.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+			return err
+		}
+	}
+	for _, m := range f.members {
+		<-m.ended
+	}
+	for _, m := range f.members {
+		if err := f.start(ctx, m); err != nil {
+			return err
+		}
+	}
+	_, err := f.settle(ctx)
+	return err
+}
+
 // kill ends a member's process the hard way.
 func (m *member) kill() error {
 	if m.cmd == nil {
@@ -251,7 +278,7 @@ func (f *fleet) close() error {
 	if f.pg != nil {
 		errs = append(errs, f.pg.Stop())
 	}
-	if f.dir != "" {
+	if f.dir != "" && !f.kept {
 		errs = append(errs, os.RemoveAll(f.dir))
 	}
 	return errors.Join(errs...)

@@ -119,3 +119,22 @@ func (c *fleetClient) find(ctx context.Context, m *member, kb fleetKB, query str
 	}
 	return nil
 }
+
+// upload adds a Markdown document. Its id is also the idempotency key.
+func (c *fleetClient) upload(ctx context.Context, m *member, kb fleetKB, id, text string) error {
+	return c.call(ctx, m, kb, "DocumentService/CreateDocument", id, &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: kb.name, DocumentId: id, MediaType: "text/markdown"},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: text}}, &granaryv1.CreateDocumentResponse{})
+}
+
+// awaitDocument waits until a document is READY.
+func (c *fleetClient) awaitDocument(ctx context.Context, m *member, kb fleetKB, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	req := &granaryv1.GetDocumentRequest{Name: fmt.Sprintf("knowledgeBases/%s/documents/%s", kb.name, id)}
+	return c.fleet.await(ctx, req.GetName()+" to be ready", func() (bool, error) {
+		var out granaryv1.GetDocumentResponse
+		err := c.call(ctx, m, kb, "DocumentService/GetDocument", "", req, &out)
+		return out.GetDocument().GetState() == granaryv1.DocumentState_DOCUMENT_STATE_READY, err
+	})
+}

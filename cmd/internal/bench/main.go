@@ -10,11 +10,12 @@
 //	engine     P9  ingest, memory, disk and searches of one knowledge base, through the API
 //	lancedb    P11 CPU time of hybrid search over real documentation, compared with LanceDB
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
+//	cluster    D5  latency of a mixed load on three nodes with many tenants
 //	backup     O1  time of backups and restores, compared with pg_dump and psql
 //	footprint  O3  bytes that a text takes in PostgreSQL and its write-ahead log
 //	audit      O3  bytes of audit log that a search takes in PostgreSQL
 //
-// The modes scale, failover, engine, lancedb, permissions, backup, footprint and audit run the server binary. The modes ingest and idle
+// The modes scale, failover, engine, lancedb, permissions, cluster, backup, footprint and audit run the server binary. The modes ingest and idle
 // build a node without its gateway in this process (rig.go).
 //
 // Standard output gets rows of a Markdown table: workload, figure, peer or limit, ratio,
@@ -55,10 +56,10 @@ func run(ctx context.Context, args []string) error {
 	modes := map[string]func(context.Context, []string) error{
 		"ingest": measureIngest, "idle": idle, "placement": placement, "scale": scale,
 		"failover": failover, "quota": quota, "engine": engine, "backup": measureBackup, "lancedb": lancedb, "permissions": permissions,
-		"footprint": footprint, "audit": measureAudit,
+		"footprint": footprint, "audit": measureAudit, "cluster": measureCluster,
 	}
 	if len(args) == 0 || modes[args[0]] == nil {
-		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|permissions|backup|footprint|audit [flags]")
+		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|permissions|cluster|backup|footprint|audit [flags]")
 	}
 	return modes[args[0]](ctx, args[1:])
 }
