@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/storagetest"
@@ -22,7 +23,7 @@ import (
 // written, deleted, set or has expired meanwhile. An explained search is never cached.
 func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testsize.Of[uint64](6, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, setup{cached: true, waker: true}, func(t *testing.T, w *world) {
 				r := rand.New(rand.NewPCG(seed, 1))
@@ -76,7 +77,7 @@ func TestTextsOfHitsAreKeptUntilTheNextChange_D1(t *testing.T) {
 // from the cache that nodes share, some of it put there by an earlier life of the node.
 func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(2) {
+	for seed := range testsize.Of[uint64](2, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			shared := &storagetest.SharedCache{}
 			bubble(t, setup{cached: true, shared: shared, reranker: &judge{likes: "number 2 "}, waker: true}, func(t *testing.T, w *world) {

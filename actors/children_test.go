@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -171,6 +172,7 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 // an embedded batch and its checkpoint, the embedder works at most 2 % more than
 // once per chunk.
 func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	const n = 2000
 	bubble(t, setup{}, func(t *testing.T, w *world) {

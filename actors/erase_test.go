@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 )
 
 // steps bounds the operations a deletion takes; the test fails if it needs more.
@@ -24,7 +25,7 @@ func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		n := 1
-		for done := false; !done; n += stride() {
+		for done := false; !done; n += testsize.Of(1, 7) {
 			if n > steps {
 				t.Fatalf("a deletion takes more than %d operations", steps)
 			}
@@ -194,7 +195,7 @@ func TestErasureOfDocumentsIsProvedThroughCrashes_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		n := 1
-		for done := false; !done; n += stride() {
+		for done := false; !done; n += testsize.Of(1, 7) {
 			if n > steps {
 				t.Fatalf("an erasure takes more than %d operations", steps)
 			}

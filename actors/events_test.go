@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -127,6 +128,7 @@ func TestProgressFollowsItsCursor_C4(t *testing.T) {
 // Readers beyond the limit are told at once where things stand and may poll;
 // those within keep their place, and the node's stop answers them all.
 func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")

@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -151,7 +152,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
-		for n, over := 1, false; !over; n += stride() {
+		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 				f := w.addFile("alpha.txt", page("alpha", 2))
 				a, b := w.created("a"), w.created("b")

@@ -107,15 +107,6 @@ func bubble(t *testing.T, s setup, test func(t *testing.T, w *world)) {
 	})
 }
 
-// stride is how far the tests that crash at each step go on from one to the next: the quick
-// tests try some of them.
-func stride() int {
-	if testing.Short() {
-		return 5
-	}
-	return 1
-}
-
 func orDefault[T comparable](v, d T) T {
 	var zero T
 	if v == zero {

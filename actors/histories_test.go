@@ -19,6 +19,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -63,7 +64,7 @@ type history struct {
 // refused is not, and in the end everything is served and finished.
 func TestHistoriesOfTwoNodes_INV6(t *testing.T) {
 	t.Parallel()
-	seeds, first := 8, uint64(1)
+	seeds, first := testsize.Of(8, 2), uint64(1)
 	if n, err := strconv.Atoi(os.Getenv("GRANARY_HISTORIES")); err == nil {
 		seeds = n
 	}

@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -128,7 +129,7 @@ func TestCheckerKnowsGoodFromBad(t *testing.T) {
 // are fenced, each document's history is linearizable.
 func TestHistoriesAreLinearizable_INV6(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range testsize.Of[uint64](12, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, setup{}, func(t *testing.T, w *world) {
 				c := w.created("notes")

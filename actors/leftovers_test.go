@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -41,7 +42,7 @@ func (c *client) uploaded(id, text string) (string, error) {
 func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
-		for n, over := 1, false; !over; n += stride() {
+		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 				c := w.created("notes")
 				old, err := c.uploaded("doc", page("alpha", 2))

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -133,7 +134,7 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 		g := &gauge{took: 50 * time.Millisecond}
 		g.on(w.faults)
 		a, b := w.created("a"), w.created("b")
-		for i := range 1000 / stride() {
+		for i := range testsize.Of(1000, 100) {
 			c := []*client{a, b}[i%2]
 			id := fmt.Sprint("doc", i%40)
 			_, _ = c.add(id, page(fmt.Sprint(id, i), 1))

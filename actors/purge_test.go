@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -160,7 +161,7 @@ func (w *world) onePurgeReceipt(by string) {
 func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
-		for n, over := 1, false; !over; n += stride() {
+		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 				_, uid, sources := w.settleTenant()
 				hashes := w.faults.hashes()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 )
 
 // K2: a website that breaks replaces and deletes no document. Force confirms only what may be intended.
@@ -67,6 +68,7 @@ func TestABrokenWebsiteDestroysNoContent_K2(t *testing.T) {
 
 // K2: aliases of one page change together, and changes that do not fit in memory are fetched again.
 func TestHeldChangesAreApplied_K2(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("notes")

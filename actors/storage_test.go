@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -133,8 +134,9 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 		if err := bases[0].addSized("most", starterBytes-1_000); err != nil {
 			t.Fatal(err)
 		}
-		won, lost := race(t, bases, 1000, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("doc", i), 1_000) }, kb.ReasonStorageLimit)
-		if won != 1 || lost != 999 {
+		n := testsize.Of(1000, 100)
+		won, lost := race(t, bases, n, func(c *client, i int) error { return c.tryAdd(fmt.Sprint("doc", i), 1_000) }, kb.ReasonStorageLimit)
+		if won != 1 || lost != n-1 {
 			t.Fatalf("%d won, %d lost", won, lost)
 		}
 		w.wantNoDrift()
@@ -143,6 +145,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 
 // C2: the same of documents.
 func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		c := w.created("a")
@@ -222,7 +225,7 @@ func (w *world) wantNoDrift() {
 // grants that are exactly what is used, and never more than the limit.
 func TestStorageNeitherLeaksNorDoubles_B4(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(0); seed < 12; seed += uint64(stride()) {
+	for seed := range testsize.Of[uint64](12, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) { storageChaos(t, w, rand.New(rand.NewPCG(seed, 1))) })
 		})

@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -413,7 +414,7 @@ func TestAPlannedStopRepeatsNoDelivery(t *testing.T) {
 // under two ids.
 func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 	t.Parallel()
-	for step := 1; ; step += 2 + stride() { // each costs a tenth of a second
+	for step := 1; ; step += testsize.Of(3, 13) {
 		over := false
 		bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 			w.hook("a", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady, kb.EventDocumentDeleted}})

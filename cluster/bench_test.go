@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/internal/testsize"
 )
 
 // BenchmarkAsk is one call to an active grain; package bench compares it.
@@ -49,7 +50,7 @@ func BenchmarkActivate(b *testing.B) {
 }
 
 func TestAskToAnActiveGrainAllocatesAtMostTwice_P1(t *testing.T) {
-	if raceEnabled {
+	if testsize.Race {
 		t.Skip("the race detector allocates")
 	}
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
@@ -71,7 +72,7 @@ func TestAskToAnActiveGrainAllocatesAtMostTwice_P1(t *testing.T) {
 }
 
 func TestIdleGrainsAreSmallAndHaveNoGoroutine_P5(t *testing.T) {
-	if raceEnabled || testing.Short() {
+	if testsize.Race || testing.Short() {
 		t.Skip("measures memory")
 	}
 	const grains = 100_000

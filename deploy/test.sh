@@ -142,19 +142,24 @@ race=(
 # The longest begin first, so that none is left running alone at the end.
 long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
 
-# Tests that compute in one goroutine, in packages that have others, run without the detector
-# for the same reason. Two more kinds do in part: the conformance suite of stores, of which the
-# detector gets what several goroutines do, and the memory of parsers, of which it takes too much.
-compute='^Test((First|Second)ReleasesDataOpens_I5|I2_ForgedRowsAreNoticed|KernelsAgree|VectorsMatchThePublishedModel)$'
-compute+='|^Test(P4_RecallAgainstExactFloatsIsOneOnClusteredData|P5_ATenThousandChunkSnapshotLoadsQuickly)$'
-compute+='|^TestN2_Codes'
-compute+='|^Test(WindowsFindAnswersInLongPassages|ParaphrasesAreFoundByTheModel_N1|LongPassagesHaveOverlappingWindows)$'
-compute+='|^Test(QueriesGoToEverySpaceThatMayAnswer|PassagesGoToTheSpaceOfTheirLanguage_N1)$'
-compute+='|^TestI1_(WhatIsRetiredIsGone|RetirementThatDies|EveryFieldOfEveryRow|RetiredTrailThatIsChanged)'
-apart=(
-	./storage/bucket ./storage/sealed ./storage/postgres ./storage/embedded ./cmd/granary ./internal/pipeline/sandbox
-	./internal/pipeline/embed ./internal/pipeline/embed/minilm ./internal/pipeline/embed/usemulti ./internal/search ./internal/domain/journal/trail
-)
+# Tests that use internal/testsize run at full size without the detector, and reduced or not at all
+# with it. So does the conformance suite of stores. sized prints the folder and the name of each.
+sized() {
+	find . -name '*_test.go' -not -path './tools/*' -not -path './deploy/e2e/*' -not -path './build/*' -print0 | xargs -0 awk '
+		/^(func|var|const|type) / { name = $2; sub(/\(.*/, "", name) }
+		/testsize\.[A-Z]|storagetest\.Run\(/ { dir = FILENAME; sub(/\/[^\/]*$/, "", dir); print dir, name }'
+}
+
+# run_sized fails if a helper calls testsize, because its tests would never run at full size.
+run_sized() {
+	local tests
+	tests=$(sized)
+	if grep -vE ' (Test|Benchmark)' <<<"$tests"; then
+		echo "test: these call testsize outside a test function" >&2
+		return 1
+	fi
+	go test -vet=off -parallel 3 ${TESTFLAGS:-} $(cut -d ' ' -f 1 <<<"$tests" | sort -u) -run "^($(cut -d ' ' -f 2 <<<"$tests" | sort -u | paste -sd '|'))\$"
+}
 
 # The detector waits a second at the end of each program, for races of goroutines that are
 # left. None are: the tests check that themselves. It also maps its shadow memory anew whenever
@@ -193,10 +198,10 @@ run check_calm
 run go -C cmd/granary-kms test -vet=off ${TESTFLAGS:-} ./...
 run go -C cmd/granary-autoscaler test -vet=off ${TESTFLAGS:-} ./...
 run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
-run go test -vet=off ${TESTFLAGS:-} "${apart[@]}" -run "$compute|Conformance|Memory|PDF"
+run run_sized
 rest=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${long[@]}" ./... |
 	grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
-run go test "${race[@]}" -skip "$compute" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
+run go test "${race[@]}" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
 wait "$beside" || failed=1
 trap - EXIT
 tee -a "$log" <build/test-e2e.log

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -97,6 +98,7 @@ func openArchives(t testing.TB, p program) *server {
 // vectors, settings, keys, roles, receipts and audit; what waited ends, and writes go on.
 // Its archives can be imported.
 func TestFirstReleasesDataOpens_I5(t *testing.T) {
+	testsize.Large(t)
 	if *makeWith != "" {
 		makeFixtures(t, *makeWith)
 	}

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"granary.dev/granary/internal/testsize"
 )
 
 // second is the prefix of the second release's fixtures; see the README there.
@@ -23,6 +25,7 @@ func openSecondDatabase(t testing.TB, p program) *server { return openDatabaseOf
 // What the second release stored opens with all that format 2 added: previous versions, typed
 // metadata, files, feedback, test runs, a website, a webhook and a reindex that waits.
 func TestSecondReleasesDataOpens_I5(t *testing.T) {
+	testsize.Large(t)
 	if *makeWith != "" {
 		makeSecondFixtures(t, binary(*makeWith))
 	}

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/searchtest"
+	"granary.dev/granary/internal/testsize"
 )
 
 // topical is an index that is just too large to compare all vectors: two windows a chunk,
@@ -58,6 +59,7 @@ func likeTheScan(t *testing.T, v *search.View, questions [][]float32, filter str
 }
 
 func TestN2_CodesFindWhatTheScanFinds(t *testing.T) {
+	testsize.Large(t)
 	x, questions := topical(t)
 	v := x.View()
 	all := likeTheScan(t, v, questions, "")
@@ -102,6 +104,7 @@ func repeated(id string, n int, space pipeline.Space, windows ...[]float32) sear
 }
 
 func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
+	testsize.Large(t)
 	x, questions := topical(t)
 	fresh := repeated("fresh", 1, pipeline.SpaceModel, append(slices.Repeat(questions[9:10], 17), questions[0])...)
 	fresh.RescoringVectors = [][]float32{questions[0]}
@@ -129,6 +132,7 @@ func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
 }
 
 func TestN2_CodesFindAmongVectorsWithoutAnyOrder(t *testing.T) {
+	testsize.Large(t)
 	random, origin := rand.New(rand.NewPCG(8, 8)), [][]float32{make([]float32, 64)}
 	var questions [][]float32
 	for range 40 {

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/searchtest"
+	"granary.dev/granary/internal/testsize"
 )
 
 // sample is a small index with all that a snapshot holds, dead documents included.
@@ -140,6 +141,7 @@ func FuzzLoad(f *testing.F) {
 }
 
 func TestP5_ATenThousandChunkSnapshotLoadsQuickly(t *testing.T) {
+	testsize.Large(t)
 	if testing.Short() {
 		t.Skip("builds 10k chunks")
 	}

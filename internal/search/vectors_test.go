@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/testsize"
 )
 
 // The worst case must not overflow: every product at its largest, all of one sign.
@@ -77,6 +78,7 @@ func vectorView(t testing.TB, vectors [][]float32, perDoc int) *View {
 }
 
 func TestP4_RecallAgainstExactFloatsIsOneOnClusteredData(t *testing.T) {
+	testsize.Large(t)
 	const n, queries, top = 6000, 60, 10
 	for _, dims := range []int{100, 384, 512} {
 		random := rand.New(rand.NewPCG(uint64(dims), 7))

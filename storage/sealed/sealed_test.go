@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -143,6 +144,7 @@ func forgeries() []forgery {
 // I2, INV13: a value that was changed, or put where another was, does not open; the
 // grain's other values do, and so do all others.
 func TestI2_ForgedRowsAreNoticed(t *testing.T) {
+	testsize.Large(t)
 	for _, f := range forgeries() {
 		onEach(t, func(t *testing.T, w *world) {
 			kind, plain, text := "embedded", "BLOB", "TEXT"

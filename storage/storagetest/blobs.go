@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // blobSizes are around every place where a store may change how it keeps one.
@@ -32,7 +33,7 @@ func blobPromises() []promise {
 
 // RunBlobs runs only the tests of blobs, which need Journal and Blobs.
 func RunBlobs(t *testing.T, open func(t *testing.T) Stores) {
-	if detector {
+	if testsize.Race {
 		t.Skip("one goroutine at a time: run it without the race detector")
 	}
 	for _, p := range blobPromises() {

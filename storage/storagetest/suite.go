@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // Stores is one freshly opened, empty store under test. The opener closes it
@@ -90,12 +91,12 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 		{"Delete", deletePromises()}, {"Blobs", blobPromises()}, {"Concurrency", concurrencyPromises()},
 		{"Durability", durabilityPromises()}, {"Keys", keyPromises()}, {"Shelf", shelfPromises()}, {"Files", filePromises()},
 	}
-	if !detector {
+	if !testsize.Race {
 		RunShelf(t, func(t *testing.T) journal.TTLStore { return open(t).Shelf })
 	}
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) {
-			if detector && !slices.Contains(several, g.name) {
+			if testsize.Race && !slices.Contains(several, g.name) {
 				t.Skip("one goroutine at a time: run it without the race detector")
 			}
 			if g.name == "Keys" && open(t).Keys == nil {

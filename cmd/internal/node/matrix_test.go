@@ -27,6 +27,7 @@ import (
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -87,7 +88,9 @@ type matrix struct {
 	webhook   string // acme's
 	hooks     *httptest.Server
 	cells     int
-	before    map[string]answer // of globex and of strangers inside acme, when there was nothing yet
+
+	oneProtocol bool              // call each method over one protocol only
+	before      map[string]answer // of globex and of strangers inside acme, when there was nothing yet
 }
 
 func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
@@ -240,7 +243,7 @@ func (m *matrix) eachOutsider(do func(cell string, rpc protoreflect.MethodDescri
 			continue
 		}
 		for who, credential := range m.outsiders() {
-			for _, way := range protocolsOf(rpc) {
+			for _, way := range m.protocolsOf(rpc) {
 				do(fmt.Sprintf("%s over %s as %s", rpc.FullName(), way, who), rpc, who, m.try(rpc, way, credential))
 			}
 		}
@@ -315,6 +318,7 @@ func (m *matrix) erase(c *nodetest.Clients) {
 func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
+	m.oneProtocol = testsize.Of(false, true)
 	for _, rpc := range everyRPC() {
 		if permissionOf(rpc) == nil || matrixRows[string(rpc.Name())] == nil {
 			t.Fatalf("%s has no permission, or no request in the matrix", rpc.FullName())
@@ -345,7 +349,7 @@ func (m *matrix) credentials() {
 	for _, rpc := range everyRPC() {
 		p := permissionOf(rpc)
 		operator := p.GetScope() == granaryv1.PermissionScope_PERMISSION_SCOPE_CLUSTER
-		for _, way := range protocolsOf(rpc) {
+		for _, way := range m.protocolsOf(rpc) {
 			refusals := map[string][]string{}
 			for who, credential := range strangers[operator] {
 				a := m.try(rpc, way, credential)

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -20,6 +21,7 @@ import (
 func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
+	m.oneProtocol = testsize.Of(false, true)
 	admin := nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer "))
 	admin.CreateKB(t, "allowed")
 	grant := &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: "allowed"}
@@ -51,7 +53,7 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 				continue
 			}
 			for who, credential := range credentials {
-				for _, way := range protocolsOf(rpc) {
+				for _, way := range m.protocolsOf(rpc) {
 					do(fmt.Sprintf("%s over %s by %s", rpc.FullName(), way, who), m.try(rpc, way, credential))
 				}
 			}

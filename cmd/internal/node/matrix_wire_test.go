@@ -47,10 +47,14 @@ func newWire(t *testing.T, base string) *wire {
 }
 
 // protocolsOf lists the ways a method can be called.
-func protocolsOf(m protoreflect.MethodDescriptor) []string {
+// With [matrix.oneProtocol], methods take turns instead.
+func (m *matrix) protocolsOf(rpc protoreflect.MethodDescriptor) []string {
 	ways := []string{overConnect, overWeb, overGRPC}
-	if safe(m) {
+	if safe(rpc) {
 		ways = append(ways, overGet)
+	}
+	if m.oneProtocol {
+		return ways[rpc.Index()%len(ways):][:1]
 	}
 	return ways
 }

@@ -101,7 +101,7 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 			break
 		}
 		select {
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(min(10*time.Millisecond<<min(tries, 5), 250*time.Millisecond)):
 		case <-ctx.Done():
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/testsize"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -42,6 +43,7 @@ func checkUnit(t *testing.T, v []float32) {
 }
 
 func TestPassagesGoToTheSpaceOfTheirLanguage_N1(t *testing.T) {
+	testsize.Large(t)
 	model, ngrams := pipeline.SpaceModel, pipeline.SpaceNGrams
 	for _, c := range []struct {
 		in                   Input
@@ -73,6 +75,7 @@ func TestPassagesGoToTheSpaceOfTheirLanguage_N1(t *testing.T) {
 }
 
 func TestQueriesGoToEverySpaceThatMayAnswer(t *testing.T) {
+	testsize.Large(t)
 	for name, b := range builtins() {
 		for text, spaces := range map[string]int{
 			"how do I log in": 2,
@@ -98,6 +101,7 @@ func TestQueriesGoToEverySpaceThatMayAnswer(t *testing.T) {
 }
 
 func TestLongPassagesHaveOverlappingWindows(t *testing.T) {
+	testsize.Large(t)
 	words := func(n int) string { return strings.TrimSpace(strings.Repeat("word ", n)) }
 	for name, b := range builtins() {
 		for n, want := range map[int]int{1: 1, 62: 1, 65: 2, 110: 2, 113: 3, 700: 15, 1000: maxWindows, 5000: maxWindows} {

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/testsize"
 )
 
 // relevanceSet is a labelled set of passages and questions. Grades go from 1
@@ -123,6 +124,7 @@ func ndcg(scores map[string]float64, relevant map[string]int) float64 {
 }
 
 func TestParaphrasesAreFoundByTheModel_N1(t *testing.T) {
+	testsize.Large(t)
 	set := readSet(t, paraphrases)
 	for name, want := range map[string]float64{"multilingual": 0.85, "former": 0.80} {
 		got := rank(t, builtins()[name], set, "en", pipeline.SpaceModel)
@@ -281,6 +283,7 @@ func grouped(set relevanceSet, n int) relevanceSet {
 
 // The floors of the former model lie above what it gives without windows: 0.69, 0.88 and 0.93.
 func TestWindowsFindAnswersInLongPassages(t *testing.T) {
+	testsize.Large(t)
 	for _, c := range []struct {
 		path, language string
 		joined         int

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
+	"granary.dev/granary/internal/testsize"
 )
 
 // tinyPDF has no cross-reference table; the parser finds its objects.
@@ -28,7 +29,7 @@ trailer << /Root 1 0 R >>
 // TestPDFFitsAWorker compiles the PDF module under the default limits, and takes
 // it from the cache directory in a second worker.
 func TestPDFFitsAWorker(t *testing.T) {
-	if raceEnabled {
+	if testsize.Race {
 		t.Skip("the race detector multiplies what the compiler takes; run it without")
 	}
 	dir := t.TempDir()
@@ -65,7 +66,7 @@ func wantOCRToResume(t *testing.T, p *Pool) {
 }
 
 func TestParserThatPanicsForWantOfMemoryIsOUTOFMEMORY(t *testing.T) {
-	if runtime.GOOS != "linux" || raceEnabled {
+	if runtime.GOOS != "linux" || testsize.Race {
 		t.Skip("memory is capped on Linux; the race detector has its own needs")
 	}
 	p := newPool(t, "parse-worker", Config{MemoryBytes: 128 << 20})

@@ -14,6 +14,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/testsize"
 )
 
 // retire retires what is older than a moment until there is nothing more to do.
@@ -51,6 +52,7 @@ func (w *world) age() time.Time {
 }
 
 func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) {
+	testsize.Large(t)
 	each(t, func(w *world) {
 		between := w.age()
 		whole := w.wantGood()
@@ -141,6 +143,7 @@ func TestI1_DeskRetiresOfEachTenantWhatIsOlderThanItIsKept(t *testing.T) {
 }
 
 func TestI1_RetiredTrailThatIsChangedIsNamed(t *testing.T) {
+	testsize.Large(t)
 	each(t, func(w *world) {
 		between := w.age()
 		for range 2 {
@@ -243,6 +246,7 @@ func (s *failingStore) RetireCheckpoints(ctx context.Context, tenant string, bel
 }
 
 func TestI1_RetirementThatDiesAtAnyStepLeavesAWholeTrailAndIsFinishedByTheNext(t *testing.T) {
+	testsize.Large(t)
 	each(t, func(w *world) {
 		between := w.age()
 		last := 0

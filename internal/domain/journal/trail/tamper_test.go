@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/testsize"
 )
 
 // audited are the tables of the audit.
@@ -97,6 +98,7 @@ var unaudited = map[string][]string{
 }
 
 func TestI1_EveryFieldOfEveryRowThatIsChangedIsNamed(t *testing.T) {
+	testsize.Large(t)
 	each(t, func(w *world) {
 		w.fill()
 		w.save()

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
 	"granary.dev/granary/internal/pipeline/transformer"
+	"granary.dev/granary/internal/testsize"
 )
 
 // sample is a text with what the published model makes of it.
@@ -73,6 +74,7 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 
 // The model was made for English; what it makes of other texts matters less.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
+	testsize.Large(t)
 	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
 		m := openTest(t, k)
 		samples := readSamples(t)
@@ -102,6 +104,7 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 // Vectors that were stored without rounding to bytes, or by another kind of processor, are
 // compared with these.
 func TestKernelsAgree(t *testing.T) {
+	testsize.Large(t)
 	exact := openTest(t, gemm.Best().Exact())
 	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
 		fast := openTest(t, k)

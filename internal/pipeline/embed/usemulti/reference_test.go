@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
+	"granary.dev/granary/internal/testsize"
 )
 
 // sample is a text with what the published graph makes of it.
@@ -105,6 +106,7 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 // With the published embeddings of tokens the vectors are the published ones, so what
 // the shipped ones differ by comes from their 4 bits alone.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
+	testsize.Large(t)
 	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
 		_, m := openTest(t, k)
 		shipped := m.words
@@ -142,6 +144,7 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 // Vectors that were stored without rounding to bytes, or by another kind of processor, are
 // compared with these.
 func TestKernelsAgree(t *testing.T) {
+	testsize.Large(t)
 	_, exact := openTest(t, gemm.Best().Exact())
 	for _, k := range []gemm.Kernel{gemm.Best(), gemm.Generic()} {
 		_, fast := openTest(t, k)
