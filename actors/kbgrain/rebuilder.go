@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
