@@ -43,6 +43,7 @@ const (
 
 var (
 	madeIndex = regexp.MustCompile(`(?m)^CREATE INDEX (\w+) (ON [^;]+);`)
+	goneIndex = regexp.MustCompile(`(?m)^DROP INDEX (\w+);`)
 	madeTable = regexp.MustCompile(`(?m)^CREATE TABLE (\w+) \(`)
 )
 
@@ -56,6 +57,9 @@ func made() (tables []string, indexes map[string]string, err error) {
 		text, err := migrations.ReadFile(path)
 		for _, m := range madeIndex.FindAllStringSubmatch(string(text), -1) {
 			indexes[m[1]] = strings.Join(strings.Fields(m[2]), " ")
+		}
+		for _, m := range goneIndex.FindAllStringSubmatch(string(text), -1) {
+			delete(indexes, m[1])
 		}
 		for _, m := range madeTable.FindAllStringSubmatch(string(text), -1) {
 			tables = append(tables, m[1])
