@@ -29,13 +29,10 @@ func (s *Store) across(purpose) *pool { return s.wide }
 // nobody known are of the tenant "", which row-level security lets nobody be.
 func (s *Store) audited(tenant string) tenantPool {
 	if tenant == "" {
-		return withHints(s.across(forAccesses))
+		return tenantPool{pool: s.across(forAccesses)}
 	}
 	return s.commits.of(tenant)
 }
-
-// withHints makes a pool of the system role follow the plan hints of its statements.
-func withHints(p *pool) tenantPool { return tenantPool{pool: p} }
 
 // row reads one row of a tenant; pgx.ErrNoRows when there is none.
 func (s *Store) row(ctx context.Context, tenant, query string, args []any, dest ...any) error {

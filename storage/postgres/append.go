@@ -63,16 +63,15 @@ const (
 		response = excluded.response, expires = excluded.expires
 	WHERE i.expires <= now() OR i.erasures <> excluded.erasures
 	RETURNING 1)`
+	// Only the holder writes wake-ups and counters, so their ctids cannot change meanwhile.
 	appendClear = `, gone AS (
-	DELETE FROM wakeups w USING fenced
-	WHERE w.tenant = $1 AND w.kind = $2 AND w.id = $3 AND w.key = ANY ($%d::text[]))`
+	DELETE FROM wakeups WHERE ctid = ANY (ARRAY(
+		SELECT (SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key BETWEEN w.key AND w.key ORDER BY key)
+		FROM fenced, unnest($%d::text[]) AS w (key))))`
 	appendSet = `, wake AS (
 	INSERT INTO wakeups (tenant, kind, id, key, due)
 	SELECT $1, $2, $3, w.key, w.due FROM fenced, unnest($%d::text[], $%d::timestamptz[]) AS w (key, due)
 	ON CONFLICT (tenant, kind, id, key) DO UPDATE SET due = excluded.due)`
-	appendRevived = `, revived AS (
-	DELETE FROM dead_letters d USING fenced
-	WHERE d.tenant = $1 AND d.kind = $2 AND d.id = $3 AND d.key = ANY ($%d::text[]))`
 	appendDead = `, dead AS (
 	INSERT INTO dead_letters (tenant, kind, id, key, name, reason, since)
 	SELECT $1, $2, $3, d.key, d.name, d.reason, d.since
@@ -81,16 +80,14 @@ const (
 		name = excluded.name, reason = excluded.reason, since = excluded.since)`
 	// Sets and clears in one part: either list may be empty, and no name is in both.
 	appendCounters = `, uncounted AS (
-	DELETE FROM counters c USING fenced
-	WHERE c.tenant = $1 AND c.kind = $2 AND c.id = $3 AND c.name = ANY ($%d::text[])), counted AS (
+	DELETE FROM counters WHERE ctid = ANY (ARRAY(
+		SELECT (SELECT ctid FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3 AND name = c.name)
+		FROM fenced, unnest($%d::text[]) AS c (name)))), counted AS (
 	INSERT INTO counters (tenant, kind, id, name, epoch, value)
 	SELECT $1, $2, $3, c.name, c.epoch, c.value
 	FROM fenced, unnest($%d::text[], $%d::bigint[], $%d::bigint[]) AS c (name, epoch, value)
 	ON CONFLICT (tenant, kind, id, name) DO UPDATE SET epoch = excluded.epoch, value = excluded.value)`
-	// Rows are locked in the order of their ids, as those do who use files.
-	appendFiles = `, doomed AS (
-	SELECT f.id FROM files f, fenced WHERE f.tenant = $1 AND f.id = ANY ($%d::text[]) ORDER BY f.id FOR UPDATE OF f), unfiled AS (
-	DELETE FROM files f USING doomed d WHERE f.tenant = $1 AND f.id = d.id), filed AS (
+	appendFiles = `, filed AS (
 	INSERT INTO files (tenant, id, expires, data)
 	SELECT $1, f.id, f.expires, f.data FROM fenced, unnest($%d::text[], $%d::timestamptz[], $%d::bytea[]) AS f (id, expires, data)
 	ON CONFLICT (tenant, id) DO UPDATE SET expires = excluded.expires, data = excluded.data)`
@@ -101,11 +98,11 @@ const (
 	FROM fenced, unnest($%d::text[], $%d::text[], $%d::boolean[], $%d::timestamptz[], $%d::bytea[])
 		AS r (name, kb, cluster, time, body)
 	ON CONFLICT (tenant, name) DO NOTHING)`
-	appendClaims = `, claimed AS (
-	UPDATE blobs b SET owner_kind = $2, owner_id = $3 FROM fenced
-	WHERE b.tenant = $1 AND b.id = ANY ($%d::text[]) AND b.ready AND NOT b.deleted
-	  AND (b.owner_kind = '' OR (b.owner_kind = $2 AND b.owner_id = $3))
-	RETURNING 1)`
+
+	// These parts are conditions of the final SELECT, which runs only under the fence.
+	appendRevived = ` WHEN NOT granary_clear_dead_letters_v1($1, $2, $3, $%d::text[]) THEN false`
+	appendUnfiled = ` WHEN NOT granary_drop_files_v1($1, $%d::text[]) THEN false`
+	appendClaims  = ` WHEN NOT granary_claim_blobs_v1($1, $2, $3, $%d::text[]) THEN granary_refuse('` + codeBlob + `')`
 )
 
 // appendTexts are the statements of the shapes that were needed. The zero value is ready.
@@ -124,32 +121,27 @@ func appendStatement(shape int) string {
 	var with, checks strings.Builder
 	with.WriteString(appendFence)
 	next := 9
-	add := func(flag int, part, check string) {
-		if shape&flag == 0 {
-			return
+	add := func(flag int, to *strings.Builder, part string) {
+		if shape&flag != 0 {
+			to.WriteString(numbered(part, next))
+			next += strings.Count(part, "%d")
 		}
-		params := make([]any, strings.Count(part, "%d"))
-		for i := range params {
-			params[i] = next
-			next++
-		}
-		fmt.Fprintf(&with, part, params...)
-		checks.WriteString(check)
 	}
-	short := func(rows, params, code string) string {
-		return " WHEN (SELECT count(*) FROM " + rows + ") < cardinality($" + params + ") THEN granary_refuse('" + code + "')"
+	add(withEvents, &with, appendEvents)
+	if shape&withKeys != 0 {
+		fmt.Fprintf(&checks, " WHEN (SELECT count(*) FROM keyed) < cardinality($%d::text[]) THEN granary_refuse('%s')", next, codeKey)
 	}
-	add(withEvents, appendEvents, "")
-	add(withKeys, appendKeys, short("keyed", fmt.Sprintf("%d::text[]", next), codeKey))
-	add(withClear, appendClear, "")
-	add(withSet, appendSet, "")
-	add(withRevived, appendRevived, "")
-	add(withDead, appendDead, "")
-	add(withClaims, appendClaims, short("claimed", fmt.Sprintf("%d::text[]", next), codeBlob))
-	add(withCounters, appendCounters, "")
-	add(withReceipts, appendReceipts, "")
-	add(withUsage, appendUsage, "")
-	add(withFiles, appendFiles, "")
+	add(withKeys, &with, appendKeys)
+	add(withClear, &with, appendClear)
+	add(withSet, &with, appendSet)
+	add(withRevived, &checks, appendRevived)
+	add(withDead, &with, appendDead)
+	add(withClaims, &checks, appendClaims)
+	add(withCounters, &with, appendCounters)
+	add(withReceipts, &with, appendReceipts)
+	add(withUsage, &with, appendUsage)
+	add(withFiles, &checks, appendUnfiled)
+	add(withFiles, &with, appendFiles)
 	if checks.Len() == 0 {
 		return with.String() + " SELECT true FROM fenced"
 	}

@@ -156,7 +156,7 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	if err := checkText("tenant", tenant, "stream", after); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.audited(tenant), byIndex+`
+	return collect(ctx, s.audited(tenant), `
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = $1 AND stream > $2 ORDER BY stream LIMIT $3`,
 		[]any{tenant, after, limit}, func(r pgx.CollectableRow) (journal.StreamHead, error) {
 			var h journal.StreamHead
@@ -173,7 +173,7 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 	if err := checkText("tenant", after); err != nil {
 		return nil, err
 	}
-	return collect(ctx, withHints(s.across(forAccesses)), byIndex+`SELECT DISTINCT tenant FROM audit_streams WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
+	return collect(ctx, s.across(forAccesses), `SELECT DISTINCT tenant FROM audit_streams WHERE tenant > $1 ORDER BY tenant LIMIT $2`,
 		[]any{after, limit}, pgx.RowTo[string])
 }
 
@@ -185,7 +185,7 @@ func (s *Store) PutCheckpoint(ctx context.Context, c journal.Checkpoint) error {
 	}
 	return s.audited(c.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		var number int64
-		err := q.QueryRow(ctx, byIndex+`WITH head AS (
+		err := q.QueryRow(ctx, `WITH head AS (
 			INSERT INTO audit_streams AS s (tenant, stream, seq, hash) SELECT $1, '', $2::bigint, $6::bytea
 			WHERE $2::bigint = 1 OR EXISTS (SELECT 1 FROM audit_streams WHERE tenant = $1 AND stream = '')
 			ON CONFLICT (tenant, stream) DO UPDATE SET seq = excluded.seq, hash = excluded.hash WHERE excluded.seq = s.seq + 1
@@ -206,7 +206,7 @@ func (s *Store) CheckpointHead(ctx context.Context, tenant string) (journal.Stre
 	if err := checkText("tenant", tenant); err != nil {
 		return h, err
 	}
-	err := rowOf(ctx, s.audited(tenant), byIndex+`SELECT seq, hash FROM audit_streams WHERE tenant = $1 AND stream = ''`, []any{tenant}, &h.Seq, &h.Hash)
+	err := rowOf(ctx, s.audited(tenant), `SELECT seq, hash FROM audit_streams WHERE tenant = $1 AND stream = ''`, []any{tenant}, &h.Seq, &h.Hash)
 	if isNoRows(err) {
 		err = nil
 	}
@@ -221,7 +221,7 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 	if err := checkText("tenant", tenant); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.audited(tenant), byIndex+`
+	return collect(ctx, s.audited(tenant), `
 		SELECT number, body, key_id, signature FROM audit_checkpoints
 		WHERE tenant = $1 AND number > $2 ORDER BY number LIMIT $3`,
 		[]any{tenant, after, limit}, func(r pgx.CollectableRow) (journal.Checkpoint, error) {
@@ -237,7 +237,7 @@ func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int6
 		return err
 	}
 	return s.audited(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, byIndex+`DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`, tenant, stream, upTo)
+		_, err := q.Exec(ctx, `DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`, tenant, stream, upTo)
 		return err
 	})
 }

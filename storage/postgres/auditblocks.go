@@ -3,9 +3,9 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/auditblock"
@@ -16,35 +16,44 @@ type auditTables struct{ store *Store }
 
 // RowsByTime implements auditblock.Source.
 func (t auditTables) RowsByTime(ctx context.Context, q journal.AccessQuery) ([]journal.Access, error) {
-	after := orNull(q.After.Time)
-	if q.After.Stream == "" {
-		after = nil
+	// Under row-level security, an index is used only for bounds without functions such as coalesce.
+	from, to := q.From, q.To
+	if to.IsZero() {
+		to = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
-	beyond, order := `> (coalesce($6::timestamptz, '-infinity')`, "time, stream, seq"
+	after, beyond, order := time.Time{}, ">", "time, stream, seq"
 	if q.NewestFirst {
-		beyond, order = `< (coalesce($6::timestamptz, 'infinity')`, "time DESC, stream DESC, seq DESC"
+		after, beyond, order = to, "<", "time DESC, stream DESC, seq DESC"
 	}
-	return collect(ctx, t.store.audited(q.Tenant), byIndex+accessColumns+`
-		WHERE tenant = $1 AND time >= coalesce($2::timestamptz, '-infinity') AND time < coalesce($3::timestamptz, 'infinity')
+	if q.After.Stream != "" {
+		after = q.After.Time
+	}
+	if q.NewestFirst && after.Before(to) { // the scan starts at the bound, not at the cursor
+		to = after.Add(time.Microsecond)
+	} else if !q.NewestFirst && after.After(from) {
+		from = after
+	}
+	return collect(ctx, t.store.audited(q.Tenant), accessColumns+`
+		WHERE tenant = $1 AND time >= $2 AND time < $3
 		  AND ($4::text = '' OR principal = $4) AND ($5::text = '' OR method = $5)
-		  AND (time, stream, seq) `+beyond+`, $7::text, $8::bigint)
+		  AND (time, stream, seq) `+beyond+` ($6::timestamptz, $7::text, $8::bigint)
 		ORDER BY `+order+` LIMIT $9`,
-		[]any{q.Tenant, orNull(q.From), orNull(q.To), q.Principal, q.Method, after, q.After.Stream, q.After.Seq, q.Limit}, scanAccess)
+		[]any{q.Tenant, from, to, q.Principal, q.Method, after, q.After.Stream, q.After.Seq, q.Limit}, scanAccess)
 }
 
 // RowsBySeq implements auditblock.Source.
 func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after, upTo int64, limit int) ([]journal.Access, error) {
-	return collect(ctx, t.store.audited(tenant), byIndex+accessColumns+`
+	return collect(ctx, t.store.audited(tenant), accessColumns+`
 		WHERE tenant = $1 AND stream = $2 AND seq > $3 AND seq <= $4 ORDER BY seq LIMIT $5`, []any{tenant, stream, after, upTo, limit}, scanAccess)
 }
 
 // BlocksByTime implements auditblock.Source.
 func (t auditTables) BlocksByTime(ctx context.Context, q auditblock.Query) ([]auditblock.Block, error) {
 	query, args := q.SQL()
-	return collect(ctx, t.store.audited(q.Tenant), byIndex+query, args, scanBlock)
+	return collect(ctx, t.store.audited(q.Tenant), query, args, scanBlock)
 }
 
-const blocksBySeq = byIndex + `SELECT ` + auditblock.Columns + ` FROM access_blocks
+const blocksBySeq = `SELECT ` + auditblock.Columns + ` FROM access_blocks
 	WHERE tenant = $1 AND stream = $2 AND last_seq > $3 ORDER BY last_seq LIMIT $4`
 
 // BlocksBySeq implements auditblock.Source.
@@ -70,7 +79,7 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []jour
 	}
 	conflict := fmt.Errorf("%w: records %d to %d of stream %s", journal.ErrCompacted, b.First, b.Last, b.Stream)
 	return s.audited(b.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
-		tag, err := tx.Exec(ctx, byIndex+`UPDATE audit_streams SET compacted = $4 WHERE tenant = $1 AND stream = $2 AND compacted < $3`,
+		tag, err := tx.Exec(ctx, `UPDATE audit_streams SET compacted = $4 WHERE tenant = $1 AND stream = $2 AND compacted < $3`,
 			b.Tenant, b.Stream, b.First, b.Last)
 		if err != nil {
 			return err
@@ -139,15 +148,7 @@ func deleteBlocks(ctx context.Context, tx querier, tenant, stream string, upTo i
 
 // deleteInOrder deletes the rows that a condition with ORDER BY and LIMIT selects, and returns their number.
 func deleteInOrder(ctx context.Context, tx querier, table, where string, args ...any) (int, error) {
-	rows, err := tx.Query(ctx, byIndex+`SELECT ctid FROM `+table+` WHERE `+where+` FOR UPDATE`, args...)
-	if err != nil {
-		return 0, err
-	}
-	ctids, err := pgx.CollectRows(rows, pgx.RowTo[pgtype.TID])
-	if err == nil && len(ctids) > 0 {
-		_, err = tx.Exec(ctx, byCTID+`DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`, ctids)
-	}
-	return len(ctids), err
+	return changeRows(ctx, tx, `DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`, `SELECT ctid FROM `+table+` WHERE `+where+` FOR UPDATE`, args...)
 }
 
 // AuditBytes returns the disk space of all tenants' access records and checkpoints, with indexes.

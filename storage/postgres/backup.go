@@ -54,7 +54,7 @@ func (s *Store) Backup(ctx context.Context, w *backup.Writer) error {
 		return readError(ctx, err)
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // ends the read-only transaction
-	if err := liftTimeouts(ctx, conn); err != nil {
+	if err := errors.Join(liftTimeouts(ctx, conn), allowAllPlans(ctx, conn)); err != nil {
 		return readError(ctx, err)
 	}
 	if _, err := conn.Exec(ctx, `SELECT pg_advisory_lock_shared($1)`, int64(backupLock)); err != nil {

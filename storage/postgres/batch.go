@@ -64,7 +64,7 @@ func appendArgs(f journal.Fence, b journal.Batch) (shape int, args []any) {
 		add(withUsage, len(b.Usage), usageArgs(usagePart(id.ID), b.Usage)...)
 	}
 	filed, unfiled := lastByKey(b.SetFiles, b.DropFiles, func(f *journal.File) string { return f.ID })
-	add(withFiles, len(filed)+len(unfiled), texts(unfiled),
+	add(withFiles, len(filed)+len(unfiled), fileKeys(unfiled),
 		column(filed, func(f *journal.File) string { return f.ID }),
 		column(filed, func(f *journal.File) *time.Time { return orNull(f.Expires) }),
 		column(filed, func(f *journal.File) []byte { return blob(f.Data) }))

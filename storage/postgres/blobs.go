@@ -247,7 +247,8 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id journal.Identity, after str
 		return nil, err
 	}
 	return collect(ctx, s.bulk.of(id.Tenant), `
-		SELECT id FROM blobs WHERE tenant = $1 AND owner_kind = $2 AND owner_id = $3 AND id > $4 AND NOT deleted ORDER BY id LIMIT $5`,
+		SELECT id FROM blobs WHERE tenant = $1 AND owner_kind BETWEEN $2 AND $2 AND owner_id = $3 AND id > $4 AND NOT deleted
+		ORDER BY owner_kind, id LIMIT $5`,
 		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(r pgx.CollectableRow) (blob string, err error) { return blob, r.Scan(&blob) })
 }
 
@@ -255,11 +256,11 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id journal.Identity, after str
 // meanwhile keeps the row, for the next collection.
 func (s *Store) purgeBlob(ctx context.Context, tenant, id string) error {
 	err := stepwise(ctx, s.bulk.of(tenant), partStep, `
-		DELETE FROM blob_parts WHERE tenant = $1 AND id = $2 AND part IN (
-			SELECT part FROM blob_parts WHERE tenant = $1 AND id = $2 ORDER BY part LIMIT $3)`, tenant, id)
+		DELETE FROM blob_parts WHERE tenant = $1 AND id = $2 AND part < (
+			SELECT part + $3 FROM blob_parts WHERE tenant = $1 AND id = $2 ORDER BY part LIMIT 1)`, tenant, id)
 	if err == nil {
 		err = s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-			_, err := q.Exec(ctx, `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted`, tenant, id)
+			_, err := q.Exec(ctx, `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`, tenant, id)
 			return err
 		})
 	}

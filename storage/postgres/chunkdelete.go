@@ -63,9 +63,9 @@ func lockScope(ctx context.Context, q querier, sc journal.Scope) error {
 }
 
 // deleteRows deletes the rows that a query selects and locks, and returns their hashes. The query
-// returns ctid and hash. DELETE has no ORDER BY, so a single statement could not use [byIndex].
+// returns ctid and hash. DELETE has no ORDER BY, so a single statement could not choose the index.
 func deleteRows(ctx context.Context, tx querier, table, query string, args ...any) (hashes []string, err error) {
-	rows, err := tx.Query(ctx, byIndex+query, args...)
+	rows, err := tx.Query(ctx, query, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func deleteRows(ctx context.Context, tx querier, table, query string, args ...an
 		return nil
 	})
 	if err == nil && len(ctids) > 0 {
-		_, err = tx.Exec(ctx, byCTID+`DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`, ctids)
+		_, err = tx.Exec(ctx, `DELETE FROM `+table+` WHERE ctid = ANY ($1::tid[])`, ctids)
 	}
 	return hashes, err
 }
@@ -148,7 +148,7 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 	args := []any{sc.Tenant, sc.UID}
 	if attempts != nil {
 		args = append(args, slices.Compact(slices.Sorted(slices.Values(attempts))))
-		query = byIndex + `
+		query = `
 		WITH own AS MATERIALIZED (
 			SELECT c.hash FROM unnest($3::text[]) AS a (attempt), LATERAL (
 				SELECT hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = a.attempt ORDER BY ordinal) AS c)

@@ -34,7 +34,7 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 	if limit <= 0 {
 		return nil, nil
 	}
-	return collect(ctx, s.commits.of(sc.Tenant), byIndex+`
+	return collect(ctx, s.commits.of(sc.Tenant), `
 		SELECT `+chunkColumns+` FROM chunks c
 		WHERE c.tenant = $1 AND c.uid = $2 AND c.attempt = $3 AND c.ordinal > $4
 		ORDER BY c.ordinal LIMIT $5`,
@@ -52,7 +52,7 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	if len(refs) == 0 {
 		return out, nil
 	}
-	_, err := collect(ctx, s.commits.of(sc.Tenant), byIndex+`
+	_, err := collect(ctx, s.commits.of(sc.Tenant), `
 		SELECT `+chunkColumns+`, c.attempt FROM unnest($3::text[], $4::bigint[]) AS r (attempt, ordinal), LATERAL (
 			SELECT * FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = r.attempt AND ordinal BETWEEN r.ordinal AND r.ordinal
 			ORDER BY ordinal LIMIT 1) AS c`,
@@ -75,7 +75,7 @@ func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, mode
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	err = s.row(ctx, sc.Tenant, byIndex+`
+	err = s.row(ctx, sc.Tenant, `
 		SELECT count(*), count((SELECT 1 FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = c.hash AND model = $4))
 		FROM (SELECT hash FROM chunks WHERE tenant = $1 AND uid = $2 AND attempt = $3 ORDER BY ordinal) AS c`,
 		[]any{sc.Tenant, sc.UID, attempt, model}, &chunks, &embedded)

@@ -73,10 +73,9 @@ func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 	later := fmt.Sprintf("%d microseconds", ahead.Microseconds())
 	return errors.Join(
 		stepwise(ctx, s.across(forCollection), rowStep, `
-			UPDATE blobs SET deleted = true WHERE (tenant, id) IN (
-				SELECT tenant, id FROM blobs
-				WHERE owner_kind = '' AND NOT deleted AND created < now() + $1::interval - interval '`+blobGrace+`' LIMIT $2)
-			  AND owner_kind = '' AND NOT deleted`, later),
+			UPDATE blobs SET deleted = true WHERE ctid = ANY (ARRAY(
+				SELECT ctid FROM blobs WHERE owner_kind = '' AND NOT deleted AND created < now() + $1::interval - interval '`+blobGrace+`'
+				ORDER BY created LIMIT $2 FOR UPDATE))`, later),
 		s.purgeBlobs(ctx),
 		stepwise(ctx, s.across(forCollection), rowStep, `
 			DELETE FROM idempotency WHERE ctid = ANY (ARRAY(
@@ -87,8 +86,8 @@ func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 		stepwise(ctx, s.across(forCollection), partStep, `
 			DELETE FROM index_parts WHERE ctid = ANY (ARRAY(
 				SELECT p.ctid FROM index_parts p
-				LEFT JOIN indexes i ON i.tenant = p.tenant AND i.kind = p.kind AND i.id = p.id AND i.gen = p.gen
-				WHERE i.gen IS NULL AND p.written < now() + $1::interval - interval '`+partGrace+`' LIMIT $2))`, later),
+				WHERE p.gen IS DISTINCT FROM (SELECT gen FROM indexes WHERE tenant = p.tenant AND kind = p.kind AND id = p.id)
+				  AND p.written < now() + $1::interval - interval '`+partGrace+`' LIMIT $2))`, later),
 		stepwise(ctx, s.across(forCollection), rowStep, `
 			DELETE FROM node_lease WHERE ctid = ANY (ARRAY(
 				SELECT l.ctid FROM node_lease l

@@ -46,7 +46,8 @@ func (s *Store) PurgeDeleted(ctx context.Context, id journal.Identity) error {
 	}
 	for { // until none is listed: purgeBlob keeps a blob whose writer has just added a part
 		blobs, err := collect(ctx, s.bulk.of(id.Tenant), `
-			SELECT id FROM blobs WHERE tenant = $1 AND deleted AND (owner_kind = '' OR owner_kind = $2 AND owner_id = $3) LIMIT $4`,
+			SELECT id FROM blobs WHERE tenant = $1 AND deleted AND (owner_kind = '' OR owner_kind = $2 AND owner_id = $3)
+			ORDER BY read_until LIMIT $4`,
 			[]any{id.Tenant, id.Kind, id.ID, rowStep}, pgx.RowTo[string])
 		if err != nil || len(blobs) == 0 {
 			return err
@@ -97,18 +98,23 @@ func markErasedOn(ctx context.Context, q querier, f journal.Fence) (below int64,
 	}
 	for _, query := range []string{
 		`DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
-		`DELETE FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key <> '` + journal.WakeErasing + `'`,
+		`DELETE FROM wakeups WHERE ctid = ANY (ARRAY(
+			SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key <> '` + journal.WakeErasing + `' ORDER BY key))`,
 		`DELETE FROM dead_letters WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		`DELETE FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		`DELETE FROM files WHERE tenant = $1 AND $2::text = 'tenant' AND $3::text <> ''`,
-		`DELETE FROM file_uses WHERE tenant = $1 AND ($2::text = 'tenant' OR $2::text = 'kb' AND kb = $3)`,
-		`UPDATE blobs SET owner_kind = '', owner_id = '' WHERE tenant = $1 AND owner_kind = $2 AND owner_id = $3`,
+		`DELETE FROM file_uses WHERE tenant = $1 AND $2::text = 'tenant' AND $3::text <> ''`,
+		`DELETE FROM file_uses WHERE ctid = ANY (ARRAY(
+			SELECT ctid FROM file_uses WHERE tenant = $1 AND $2::text = 'kb' AND kb BETWEEN $3 AND $3 ORDER BY kb))`,
 	} {
 		if _, err := q.Exec(ctx, query, id.Tenant, id.Kind, id.ID); err != nil {
 			return 0, err
 		}
 	}
-	return below, nil
+	_, err = changeRows(ctx, q, `UPDATE blobs SET owner_kind = '', owner_id = '' WHERE ctid = ANY ($1::tid[])`, `
+		SELECT ctid FROM blobs WHERE tenant = $1 AND owner_kind BETWEEN $2 AND $2 AND owner_id = $3 ORDER BY owner_kind, id FOR UPDATE`,
+		id.Tenant, id.Kind, id.ID)
+	return below, err
 }
 
 // purgeGrain removes what an erasure has made invisible. It needs no fence:
@@ -119,14 +125,11 @@ func (s *Store) purgeGrain(ctx context.Context, id journal.Identity, below int64
 	}
 	for _, query := range []string{
 		`DELETE FROM events WHERE ctid = ANY (ARRAY(
-			SELECT e.ctid FROM events e
-			JOIN owner o ON o.tenant = e.tenant AND o.kind = e.kind AND o.id = e.id AND e.seq <= o.erased
-			WHERE e.tenant = $1 AND e.kind = $2 AND e.id = $3 LIMIT $4))`,
-		// Locked, so that a key which is recorded again meanwhile stays.
+			SELECT ctid FROM events WHERE tenant = $1 AND kind = $2 AND id = $3
+			  AND seq <= (SELECT erased FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3) LIMIT $4))`,
 		`DELETE FROM idempotency WHERE ctid = ANY (ARRAY(
-			SELECT i.ctid FROM idempotency i
-			JOIN owner o ON o.tenant = i.tenant AND o.kind = i.kind AND o.id = i.id AND o.erasures <> i.erasures
-			WHERE i.tenant = $1 AND i.kind = $2 AND i.id = $3 LIMIT $4 FOR UPDATE OF i))`,
+			SELECT ctid FROM idempotency WHERE tenant = $1 AND kind = $2 AND id = $3
+			  AND erasures < (SELECT erasures FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3) LIMIT $4 FOR UPDATE))`,
 	} {
 		if err := stepwise(ctx, s.bulk.of(id.Tenant), rowStep, query, id.Tenant, id.Kind, id.ID); err != nil {
 			return err
@@ -135,8 +138,8 @@ func (s *Store) purgeGrain(ctx context.Context, id journal.Identity, below int64
 	return s.bulk.of(id.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, `
 			UPDATE owner o SET purging = false
-			WHERE tenant = $1 AND kind = $2 AND id = $3 AND purging AND NOT EXISTS (
-				SELECT 1 FROM events e WHERE e.tenant = $1 AND e.kind = $2 AND e.id = $3 AND e.seq <= o.erased)`,
+			WHERE tenant = $1 AND kind = $2 AND id = $3 AND purging IS TRUE AND (
+				SELECT 1 FROM events e WHERE e.tenant = $1 AND e.kind = $2 AND e.id = $3 AND e.seq <= o.erased LIMIT 1) IS NULL`,
 			id.Tenant, id.Kind, id.ID)
 		return err
 	})

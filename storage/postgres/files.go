@@ -1,8 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
 
@@ -11,18 +14,20 @@ import (
 
 // Files implements journal.FileStore.
 func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error) {
-	return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND id = ANY ($2::text[])`, onlyTexts(ids))
+	return s.files(ctx, tenant, `
+		SELECT f.* FROM unnest($2::text[]) AS k (id), LATERAL (SELECT id, expires, data FROM files WHERE tenant = $1 AND id = k.id LIMIT 1) AS f`, fileKeys(ids))
 }
 
-// onlyTexts leaves out what no id can be.
-func onlyTexts(ids []string) []string {
+// fileKeys returns the distinct ids that can exist, sorted, which is the order in which files are locked.
+func fileKeys(ids []string) []string {
 	out := make([]string, 0, len(ids))
 	for _, id := range ids {
 		if isText(id) {
 			out = append(out, id)
 		}
 	}
-	return out
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
 // ListFiles implements journal.FileStore.
@@ -31,7 +36,8 @@ func (s *Store) ListFiles(ctx context.Context, tenant string, q journal.FileQuer
 		return nil, err
 	}
 	if q.Backward {
-		return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND ($2::text = '' OR id < $2) ORDER BY id DESC LIMIT $3`, q.After, max(0, q.Limit))
+		return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND id < $2::text ORDER BY id DESC LIMIT $3`,
+			cmp.Or(q.After, string(utf8.MaxRune)), max(0, q.Limit))
 	}
 	return s.files(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = $1 AND id > $2::text ORDER BY id LIMIT $3`, q.After, max(0, q.Limit))
 }
@@ -67,9 +73,10 @@ func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string)
 	}
 	err = s.commits.of(kb.Tenant).write(ctx, func(ctx context.Context, q querier) error {
 		rows, err := q.Query(ctx, `
-			WITH there AS (SELECT id, expires, data FROM files WHERE tenant = $1 AND id = ANY ($3::text[]) ORDER BY id FOR SHARE),
+			WITH there AS (SELECT f.* FROM unnest($3::text[]) AS k (id), LATERAL (
+				SELECT id, expires, data FROM files WHERE tenant = $1 AND id = k.id FOR SHARE) AS f),
 			using_them AS (INSERT INTO file_uses (tenant, file, kb) SELECT $1, id, $2 FROM there ON CONFLICT DO NOTHING)
-			SELECT id, expires, data FROM there`, kb.Tenant, kb.ID, onlyTexts(ids))
+			SELECT id, expires, data FROM there`, kb.Tenant, kb.ID, fileKeys(ids))
 		if err != nil {
 			return err
 		}
@@ -84,7 +91,7 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return nil, err
 	}
-	return collect(ctx, s.commits.of(tenant), `SELECT kb FROM file_uses WHERE tenant = $1 AND file = $2 AND kb > $3::text ORDER BY kb LIMIT $4`,
+	return collect(ctx, s.commits.of(tenant), `SELECT kb FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 AND kb > $3::text ORDER BY file, kb LIMIT $4`,
 		[]any{tenant, file, after, limit}, pgx.RowTo[string])
 }
 
@@ -94,7 +101,8 @@ func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 		return err
 	}
 	return s.commits.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `DELETE FROM file_uses WHERE tenant = $1 AND file = $2`, tenant, file)
+		_, err := q.Exec(ctx, `DELETE FROM file_uses WHERE ctid = ANY (ARRAY(
+			SELECT ctid FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 ORDER BY file))`, tenant, file)
 		return err
 	})
 }

@@ -167,7 +167,7 @@ func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below
 		DELETE FROM index_parts WHERE ctid = ANY (ARRAY(
 			SELECT p.ctid FROM index_parts p
 			WHERE p.tenant = $1 AND p.kind = $2 AND p.id = $3 AND p.gen >= $4 AND p.gen < $5
-			  AND NOT EXISTS (SELECT 1 FROM indexes i WHERE i.tenant = $1 AND i.kind = $2 AND i.id = $3 AND i.gen = p.gen)
+			  AND p.gen IS DISTINCT FROM (SELECT gen FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3)
 			LIMIT $6))`, id.Tenant, id.Kind, id.ID, from, below)
 }
 
@@ -184,7 +184,7 @@ func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, err
 	err := s.bulk.of(id.Tenant).read(ctx, func(ctx context.Context, q querier) error {
 		rows, err := q.Query(ctx, `
 			SELECT i.parts, i.sum, i.data, p.data FROM indexes i
-			LEFT JOIN index_parts p ON p.tenant = i.tenant AND p.kind = i.kind AND p.id = i.id AND p.gen = i.gen
+			LEFT JOIN LATERAL (SELECT part, data FROM index_parts WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = i.gen ORDER BY part) p ON true
 			WHERE i.tenant = $1 AND i.kind = $2 AND i.id = $3 ORDER BY p.part`, id.Tenant, id.Kind, id.ID)
 		if err != nil {
 			return err

@@ -72,7 +72,7 @@ func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, li
 const findKey = `
 	SELECT i.request_hash, i.response, i.expires FROM owner o
 	LEFT JOIN idempotency i ON i.tenant = o.tenant AND i.kind = o.kind AND i.id = o.id AND i.erasures = o.erasures
-		AND i.principal = $6 AND i.method = $7 AND i.key = $8 AND i.expires > now()
+		AND i.principal = $6 AND i.method = $7 AND i.key = $8 AND (i.expires > now()) IS TRUE
 	WHERE o.tenant = $1 AND o.kind = $2 AND o.id = $3 AND o.epoch = $4 AND o.activation = $5 AND NOT o.released`
 
 // FindIdempotency implements journal.Store.

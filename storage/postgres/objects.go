@@ -43,7 +43,7 @@ func (s *Store) BeginObject(ctx context.Context, o journal.Object) error {
 
 // CommitObject implements journal.ObjectStore.
 func (s *Store) CommitObject(ctx context.Context, o journal.Object, size int64, note, pointer []byte) error {
-	rows, err := execOn(ctx, s.bulk.of(o.Tenant), byIndex+`
+	rows, err := execOn(ctx, s.bulk.of(o.Tenant), `
 		WITH o AS (`+makeObjectLive+` RETURNING tenant, blob),
 		b AS (INSERT INTO blobs (tenant, id, ready, size, sha256, note, parts) SELECT tenant, blob, true, $5::bigint, '', $6::bytea, 1 FROM o RETURNING tenant, id)
 		INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, 0, $7::bytea FROM b`,
@@ -56,13 +56,13 @@ func (s *Store) CommitObject(ctx context.Context, o journal.Object, size int64, 
 
 // HasObject implements journal.ObjectStore.
 func (s *Store) HasObject(ctx context.Context, o journal.Object) (found bool, err error) {
-	err = s.row(ctx, o.Tenant, byIndex+`SELECT EXISTS (SELECT FROM objects`+theObject+`)`, []any{o.Tenant, o.Blob, o.ID}, &found)
+	err = s.row(ctx, o.Tenant, `SELECT EXISTS (SELECT FROM objects`+theObject+`)`, []any{o.Tenant, o.Blob, o.ID}, &found)
 	return found, err
 }
 
 // AbandonObject implements journal.ObjectStore.
 func (s *Store) AbandonObject(ctx context.Context, o journal.Object) error {
-	_, err := execOn(ctx, s.bulk.of(o.Tenant), byIndex+`UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`, o.Tenant, o.Blob, o.ID)
+	_, err := execOn(ctx, s.bulk.of(o.Tenant), `UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`, o.Tenant, o.Blob, o.ID)
 	return err
 }
 
@@ -73,7 +73,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (bool, erro
 		if err := swapObjects(ctx, tx, swap); err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, byIndex+`DELETE FROM blob_parts WHERE tenant = $1 AND id = $2`, swap.Tenant, swap.ID); err != nil {
+		if _, err := tx.Exec(ctx, `DELETE FROM blob_parts WHERE tenant = $1 AND id = $2`, swap.Tenant, swap.ID); err != nil {
 			return err
 		}
 		part, parts := make([]byte, blobPart), int64(0)
@@ -91,7 +91,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (bool, erro
 			}
 		}
 		// The old parts are gone, so read leases have nothing left to hold.
-		_, err := tx.Exec(ctx, byIndex+`UPDATE blobs SET note = $3, parts = $4, read_until = '-infinity' WHERE tenant = $1 AND id = $2`,
+		_, err := tx.Exec(ctx, `UPDATE blobs SET note = $3, parts = $4, read_until = '-infinity' WHERE tenant = $1 AND id = $2`,
 			swap.Tenant, swap.ID, swap.Note, parts)
 		return err
 	})
@@ -104,7 +104,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap journal.BlobSwap) (bool, erro
 // swapObjects locks the blob and changes the states of its objects, or returns errBlobChanged.
 func swapObjects(ctx context.Context, tx querier, swap journal.BlobSwap) error {
 	var ownerKind, ownerID, live string
-	err := tx.QueryRow(ctx, byIndex+`SELECT owner_kind, owner_id FROM blobs WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted FOR UPDATE`,
+	err := tx.QueryRow(ctx, `SELECT owner_kind, owner_id FROM blobs WHERE tenant = $1 AND id = $2 AND note = $3 AND ready AND NOT deleted FOR UPDATE`,
 		swap.Tenant, swap.ID, swap.OldNote).Scan(&ownerKind, &ownerID)
 	if isNoRows(err) {
 		return errBlobChanged
@@ -112,7 +112,7 @@ func swapObjects(ctx context.Context, tx querier, swap journal.BlobSwap) error {
 	if err != nil {
 		return err
 	}
-	err = tx.QueryRow(ctx, byIndex+`
+	err = tx.QueryRow(ctx, `
 		UPDATE objects SET state = 2, changed = now(), owner_kind = $3, owner_id = $4 WHERE tenant = $1 AND blob = $2 AND state = 1 RETURNING id`,
 		swap.Tenant, swap.ID, ownerKind, ownerID).Scan(&live)
 	switch {
@@ -123,7 +123,7 @@ func swapObjects(ctx context.Context, tx querier, swap journal.BlobSwap) error {
 	case swap.Object == nil:
 		return nil
 	}
-	tag, err := tx.Exec(ctx, byIndex+makeObjectLive, swap.Tenant, swap.ID, swap.Object.ID, swap.Object.Size)
+	tag, err := tx.Exec(ctx, makeObjectLive, swap.Tenant, swap.ID, swap.Object.ID, swap.Object.Size)
 	if err == nil && tag.RowsAffected() == 0 {
 		return errBlobChanged
 	}
@@ -132,7 +132,7 @@ func swapObjects(ctx context.Context, tx querier, swap journal.BlobSwap) error {
 
 // ErasableObjects implements journal.ObjectStore.
 func (s *Store) ErasableObjects(ctx context.Context, id journal.Identity, limit int) ([]journal.Object, error) {
-	list, err := collect(ctx, s.bulk.of(id.Tenant), byIndex+`
+	list, err := collect(ctx, s.bulk.of(id.Tenant), `
 		SELECT o.* FROM (VALUES ('', ''), ($2::text, $3::text)) AS g (kind, id), LATERAL (
 			SELECT `+objectColumns+` FROM objects
 			WHERE state = 2 AND owner_id = g.id AND tenant = $1 AND owner_kind BETWEEN g.kind AND g.kind ORDER BY owner_kind LIMIT $4) o

@@ -11,7 +11,7 @@ import (
 
 // ExpiredObjects implements journal.ObjectStore.
 func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age time.Duration, limit int) ([]journal.Object, error) {
-	list, err := collect(ctx, s.across(forObjects), byIndex+`
+	list, err := collect(ctx, s.across(forObjects), `
 		SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $3`,
 		[]any{namespace, age, limit}, scanObject)
 	return s.unlessBackingUp(ctx, list, err)
@@ -23,20 +23,20 @@ func (s *Store) ForgetObjects(ctx context.Context, list []journal.Object) error 
 	for i, o := range list {
 		ids[i] = o.ID
 	}
-	_, err := execOn(ctx, s.across(forObjects), byIndex+`DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
+	_, err := execOn(ctx, s.across(forObjects), `DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
 	return err
 }
 
 // AbandonUploads implements journal.ObjectStore.
 func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
-	_, err := execOn(ctx, s.across(forObjects), byIndex+`
+	_, err := execOn(ctx, s.across(forObjects), `
 		UPDATE objects SET state = 2, changed = 'epoch' WHERE namespace = $1 AND state = 0 AND changed <= now() - $2::interval`, namespace, age)
 	return err
 }
 
 // RecordOrphans implements journal.ObjectStore.
 func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []string) (int, error) {
-	rows, err := execOn(ctx, s.across(forObjects), byIndex+`
+	rows, err := execOn(ctx, s.across(forObjects), `
 		INSERT INTO objects (tenant, blob, id, namespace, state)
 		SELECT $1, '', listed.id, $2, 2 FROM unnest($3::text[]) AS listed (id)
 		WHERE (SELECT true FROM objects o WHERE o.id = listed.id LIMIT 1) IS NULL
@@ -46,7 +46,7 @@ func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []strin
 
 // IsUploading implements journal.ObjectStore.
 func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err error) {
-	err = rowOf(ctx, s.across(forObjects), byIndex+`SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`, []any{id}, &uploading)
+	err = rowOf(ctx, s.across(forObjects), `SELECT coalesce(min(state), 2) = 0 FROM objects WHERE id = $1`, []any{id}, &uploading)
 	return uploading, err
 }
 
@@ -58,7 +58,7 @@ func (s *Store) CountObjects(ctx context.Context) ([]journal.ObjectCount, error)
 
 // LargeBlobs implements journal.ObjectStore.
 func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int64, inBucket bool, limit int) (list []journal.BlobRef, next journal.BlobRef, err error) {
-	seen, err := collect(ctx, s.across(forObjects), byIndex+`
+	seen, err := collect(ctx, s.across(forObjects), `
 		SELECT tenant, id, size > $3 AND ready AND NOT deleted AND note IS NOT NULL
 			AND $4 = coalesce((SELECT bool_or(state = 1) FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id), false)
 		FROM blobs b WHERE (tenant, id) > ($1, $2) ORDER BY tenant, id LIMIT $5`,
@@ -82,7 +82,7 @@ func (s *Store) AddNamespace(ctx context.Context, id string) error {
 
 // Namespaces implements journal.ObjectStore.
 func (s *Store) Namespaces(ctx context.Context) ([]journal.Namespace, error) {
-	return collect(ctx, s.across(forObjects), byIndex+`
+	return collect(ctx, s.across(forObjects), `
 		SELECT id, owner, (SELECT changed FROM objects WHERE namespace = n.id ORDER BY state, changed LIMIT 1) IS NOT NULL
 		FROM object_namespaces n ORDER BY id`, nil, pgx.RowToStructByPos[journal.Namespace])
 }

@@ -1,29 +1,54 @@
 package postgres
 
-import "strings"
+import (
+	"context"
 
-// The planner takes a knowledge base that its statistics do not know for a single row. Any index
-// that starts with the tenant then looks equally cheap, and so does a nested loop over all rows of
-// the knowledge base. Statements on chunks and vectors therefore leave it no choice: each looks up
-// one key at a time in a lateral subquery, and starts with one of these hints.
-const (
-	// byIndex reads each table through the index that has the order of its ORDER BY. A key that must
-	// stay in the ORDER BY is compared with BETWEEN, because the planner drops one that equals a constant.
-	byIndex = "/* by index */"
-	// byCTID finds rows by their ctid only.
-	byCTID = "/* by ctid */"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// disabledPlans returns the planner settings that a statement's hint turns off.
-func disabledPlans(sql string) []string {
-	switch {
-	case strings.HasPrefix(sql, byIndex):
-		return []string{"enable_seqscan", "enable_bitmapscan", "enable_sort"}
-	case strings.HasPrefix(sql, byCTID):
-		return []string{"enable_seqscan", "enable_bitmapscan", "enable_indexscan"}
+// The planner takes a tenant or knowledge base that its statistics do not know for a single row. A
+// scan of all its rows then looks as cheap as a lookup. So sessions leave it one kind of plan, see
+// [restrictPlans], and statements are written to leave it one index:
+//
+//   - A list of keys is looked up one key at a time, in a lateral subquery or a function. With
+//     "= ANY", the planner may use only the columns before that one.
+//   - Where two indexes start with the tenant, ORDER BY selects one. The planner drops a column
+//     that equals a constant from ORDER BY, so such a key is compared with BETWEEN.
+//   - UPDATE and DELETE have no ORDER BY. On those tables they find rows by ctid.
+//   - "(condition) IS TRUE" keeps a condition from selecting an index.
+//
+// A test explains every statement of this package under several kinds of wrong statistics.
+
+// restrictPlans makes the sessions of a pool use indexes and nested loops wherever they can.
+func restrictPlans(pc *pgxpool.Config) {
+	for _, plan := range []string{"seqscan", "bitmapscan", "sort", "incremental_sort", "hashjoin", "mergejoin"} {
+		setSession(pc, "enable_"+plan, "off")
 	}
-	return nil
+	setSession(pc, "plan_cache_mode", "force_generic_plan") // the same plan for all arguments
+	setSession(pc, "max_parallel_workers_per_gather", "0")
+	// These costs make any index scan dearer than fetching a list of ctids.
+	setSession(pc, "random_page_cost", "0")
+	setSession(pc, "cpu_index_tuple_cost", "1")
 }
 
-// setPlans sets planner settings until the transaction ends. NULL restores their defaults.
-const setPlans = `SELECT set_config(name, $2, true) FROM unnest($1::text[]) AS name`
+// allowAllPlans undoes [restrictPlans] for a session that reads whole tables.
+func allowAllPlans(ctx context.Context, q querier) error {
+	_, err := q.Exec(ctx, `SELECT set_config(name, boot_val, false) FROM pg_settings WHERE name ~ '^enable_|_cost$' AND source = 'client'`)
+	return err
+}
+
+// changeRows runs change on the ctids that query selects and locks, and returns their number. A single
+// statement would miss a row that another transaction updates meanwhile.
+func changeRows(ctx context.Context, tx querier, change, query string, args ...any) (int, error) {
+	rows, err := tx.Query(ctx, query, args...)
+	if err != nil {
+		return 0, err
+	}
+	ctids, err := pgx.CollectRows(rows, pgx.RowTo[pgtype.TID])
+	if err == nil && len(ctids) > 0 {
+		_, err = tx.Exec(ctx, change, ctids)
+	}
+	return len(ctids), err
+}

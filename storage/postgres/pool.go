@@ -58,6 +58,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	}
 	limits(pc, lock, statement)
 	setSession(pc, "role", role)
+	restrictPlans(pc)
 	pc.MaxConns = size
 	pc.MaxConnLifetime, pc.MaxConnLifetimeJitter = 30*time.Minute, 5*time.Minute
 	pc.MaxConnIdleTime = 5 * time.Minute

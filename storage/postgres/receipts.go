@@ -19,7 +19,7 @@ func (s *Store) Receipt(ctx context.Context, tenant, name string) (journal.Recei
 		return journal.Receipt{}, unknown
 	}
 	r := journal.Receipt{Name: name}
-	err := s.row(ctx, tenant, `SELECT kb, time, body FROM receipts WHERE tenant = $1 AND name = $2 AND NOT cluster`,
+	err := s.row(ctx, tenant, `SELECT kb, time, body FROM receipts WHERE tenant = $1 AND name BETWEEN $2 AND $2 AND NOT cluster ORDER BY name`,
 		[]any{tenant, name}, &r.KnowledgeBase, &r.Time, &r.Body)
 	if isNoRows(err) {
 		return journal.Receipt{}, unknown
@@ -41,7 +41,7 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 	args := []any{q.Tenant, q.KnowledgeBase, q.After.Time, q.After.Tenant, q.After.Name, q.Limit}
 	if q.NamePrefix != "" {
 		// Apart from the rest, so that it goes by the primary key and not by time.
-		query = `WITH receipts AS MATERIALIZED (SELECT * FROM receipts WHERE tenant = $1 AND name >= $7 AND name < $8)` + query
+		query = `WITH receipts AS MATERIALIZED (SELECT * FROM receipts WHERE tenant = $1 AND name >= $7 AND name < $8 ORDER BY name)` + query
 		args = append(args, q.NamePrefix, q.NamePrefix+"~")
 	}
 	if q.Cluster {

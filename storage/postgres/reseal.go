@@ -95,7 +95,10 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.
 		args = append(args, int64(s.codec.Sum(data)))
 	}
 	names, params := t.keyColumns(len(args) + 2)
-	query := fmt.Sprintf("UPDATE %s SET %s WHERE tenant = $1 AND %s = $%d AND (%s) = (%s)", kind, t.put, t.data, len(args)+1, names, params)
+	// The first row from the key on, in key order, is the one if it still exists.
+	query := fmt.Sprintf(`UPDATE %[1]s SET %[2]s WHERE ctid = (
+		SELECT CASE WHEN (%[3]s) = (%[4]s) THEN ctid END FROM %[1]s WHERE tenant = $1 AND (%[3]s) >= (%[4]s) ORDER BY %[3]s LIMIT 1) AND %[5]s = $%[6]d`,
+		kind, t.put, names, params, t.data, len(args)+1)
 	args = append(append(args, row.Data), anys(row.Key)...)
 	err = s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
 		tag, err := q.Exec(ctx, query, args...)
@@ -108,7 +111,8 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.
 // SealedBlobs implements journal.ResealStore.
 func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int) ([]journal.SealedBlob, error) {
 	return collect(ctx, s.bulk.of(tenant), `
-		SELECT b.id, b.note, substr(p.data, 1, $4) FROM blobs b JOIN blob_parts p ON p.tenant = b.tenant AND p.id = b.id AND p.part = 0
+		SELECT b.id, b.note, substr(p.data, 1, $4) FROM blobs b,
+			LATERAL (SELECT data FROM blob_parts WHERE tenant = $1 AND id = b.id AND part = 0 LIMIT 1) p
 		WHERE b.tenant = $1 AND b.id > $2 AND b.ready AND NOT b.deleted AND b.note IS NOT NULL ORDER BY b.id LIMIT $3`,
 		[]any{tenant, after, limit, journal.SealedHead}, func(r pgx.CollectableRow) (b journal.SealedBlob, err error) {
 			return b, r.Scan(&b.ID, &b.Note, &b.Head)
@@ -157,7 +161,7 @@ func (s *Store) SealedIndexes(ctx context.Context, tenant string, after []string
 	}
 	return collect(ctx, s.bulk.of(tenant), `
 		SELECT ARRAY[i.kind, i.id], ARRAY[i.kind, i.id, i.gen::text], substr(coalesce(p.data, i.data), 1, $5) FROM indexes i
-		LEFT JOIN index_parts p ON p.tenant = i.tenant AND p.kind = i.kind AND p.id = i.id AND p.gen = i.gen AND p.part = 0
+		LEFT JOIN LATERAL (SELECT data FROM index_parts WHERE tenant = $1 AND kind = i.kind AND id = i.id AND gen = i.gen AND part = 0 LIMIT 1) p ON true
 		WHERE i.tenant = $1 AND (i.kind, i.id) > ($2, $3) ORDER BY i.kind, i.id LIMIT $4`,
 		[]any{tenant, after[0], after[1], limit, journal.SealedHead}, func(r pgx.CollectableRow) (row journal.SealedRow, err error) {
 			return row, r.Scan(&row.Key, &row.At, &row.Data)

@@ -92,19 +92,9 @@ const nameTenant = `SELECT set_config('granary.tenant', $1, true)`
 func (s scoped) send(ctx context.Context, sql string, args []any) pgx.BatchResults {
 	b := &pgx.Batch{}
 	b.Queue(nameTenant, s.tenant)
-	disabled := disabledPlans(sql)
-	if disabled != nil {
-		b.Queue(setPlans, disabled, "off")
-	}
-	before := b.Len()
 	b.Queue(sql, args...)
-	if disabled != nil {
-		b.Queue(setPlans, disabled, nil)
-	}
 	results := s.wire.SendBatch(ctx, b)
-	for range before {
-		_, _ = results.Exec() // an error stays with the results: the statement's has it too
-	}
+	_, _ = results.Exec() // an error stays with the results: the statement's has it too
 	return results
 }
 

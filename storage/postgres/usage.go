@@ -41,7 +41,7 @@ var (
 	INSERT INTO usage_days AS u (tenant, day, part, ` + tally.Columns("%s") + `)
 	SELECT '', day, 0, ` + tally.Columns("sum(%s)") + ` FROM gone GROUP BY day ORDER BY day
 	ON CONFLICT (tenant, day, part) DO UPDATE SET ` + movedUsage
-	readUsage = `SELECT day, ` + tally.Columns("sum(%s)::bigint") + ` FROM usage_days WHERE day BETWEEN $1 AND $2`
+	readUsage = `SELECT day, ` + tally.Columns("sum(%s)::bigint") + ` FROM `
 )
 
 func numbered(params string, from int) string {
@@ -112,7 +112,7 @@ func countUsers(ctx context.Context, q querier, c *tally.Counter) error {
 	}
 	// Locked first, and then read: a row that somebody else has changed meanwhile may be missing
 	// from what the statement gives that has waited for it.
-	if _, err := usersOf(ctx, q, heard, "ORDER BY u.tenant, u.who FOR UPDATE OF u"); err != nil {
+	if _, err := usersOf(ctx, q, heard, "FOR UPDATE"); err != nil {
 		return err
 	}
 	if known, err = usersOf(ctx, q, heard, ""); err != nil {
@@ -124,9 +124,8 @@ func countUsers(ctx context.Context, q querier, c *tally.Counter) error {
 		c.Active(u, &s)
 		last[i], days[i] = int32(s.Last), int64(s.Days)
 	}
-	_, err = q.Exec(ctx, `UPDATE usage_users u SET last = n.last, days = n.days
-		FROM unnest($1::text[], $2::bytea[], $3::int[], $4::bigint[]) AS n (tenant, who, last, days)
-		WHERE u.tenant = n.tenant AND u.who = n.who`, tenants, who, last, days)
+	_, err = q.Exec(ctx, `INSERT INTO usage_users (tenant, who, last, days) SELECT * FROM unnest($1::text[], $2::bytea[], $3::int[], $4::bigint[])
+		ON CONFLICT (tenant, who) DO UPDATE SET last = excluded.last, days = excluded.days`, tenants, who, last, days)
 	return err
 }
 
@@ -134,14 +133,15 @@ func userKeys(users []tally.User) (tenants []string, who [][]byte) {
 	return column(users, func(u *tally.User) string { return u.Tenant }), column(users, func(u *tally.User) []byte { return []byte(u.Hash) })
 }
 
-func usersOf(ctx context.Context, q querier, users []tally.User, order string) (map[tally.User]tally.Seen, error) {
+func usersOf(ctx context.Context, q querier, users []tally.User, lock string) (map[tally.User]tally.Seen, error) {
 	out := make(map[tally.User]tally.Seen, len(users))
 	if len(users) == 0 {
 		return out, nil
 	}
 	tenants, who := userKeys(users)
-	rows, err := q.Query(ctx, `SELECT u.tenant, u.who, u.last, u.days FROM usage_users u
-		JOIN unnest($1::text[], $2::bytea[]) AS n (tenant, who) ON u.tenant = n.tenant AND u.who = n.who `+order, tenants, who)
+	rows, err := q.Query(ctx, `
+		SELECT u.* FROM (SELECT * FROM unnest($1::text[], $2::bytea[]) AS n (tenant, who) ORDER BY tenant COLLATE "C", who) AS n, LATERAL (
+			SELECT tenant, who, last, days FROM usage_users WHERE tenant = n.tenant AND who = n.who LIMIT 1 `+lock+`) AS u`, tenants, who)
 	if err != nil {
 		return nil, err
 	}
@@ -173,9 +173,11 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) 
 		return u, err
 	}
 	if tenant == "" {
-		return collect(ctx, s.across(forUsage), readUsage+` GROUP BY day ORDER BY day`, []any{int32(from), int32(to)}, scan)
+		return collect(ctx, s.across(forUsage), readUsage+`usage_days WHERE day BETWEEN $1 AND $2 GROUP BY day ORDER BY day`, []any{int32(from), int32(to)}, scan)
 	}
-	return collect(ctx, s.commits.of(tenant), readUsage+` AND tenant = $3 GROUP BY day ORDER BY day`, []any{int32(from), int32(to), tenant}, scan)
+	return collect(ctx, s.commits.of(tenant), readUsage+`(
+		SELECT * FROM usage_days WHERE tenant = $3 AND day BETWEEN $1 AND $2 ORDER BY day, part) AS u GROUP BY day ORDER BY day`,
+		 []any{int32(from), int32(to), tenant}, scan)
 }
 
 // EndUsage implements journal.UsageStore. It moves rows from the tenant to nobody, which the

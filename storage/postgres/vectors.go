@@ -85,7 +85,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	if len(hashes) == 0 {
 		return out, nil
 	}
-	_, err := collect(ctx, s.bulk.of(sc.Tenant), byIndex+`
+	_, err := collect(ctx, s.bulk.of(sc.Tenant), `
 		SELECT v.* FROM unnest($3::text[]) AS h (hash), LATERAL (
 			SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND hash = h.hash AND model = $4 LIMIT 1) AS v`,
 		[]any{sc.Tenant, sc.UID, hashes, model}, func(r pgx.CollectableRow) (struct{}, error) {
