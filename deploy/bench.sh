@@ -93,11 +93,11 @@ part p13 gobench "100,000 documents of one chunk, 384 dimensions, a caller with 
 part p13 "$bench" permissions -granary "$granary"
 part browse gobench "100,000 documents with 4 headings and 4 metadata keys each; without the gateway" ./internal/search '^BenchmarkL5_Browse$' 500x
 part footprint "$bench" footprint -granary "$granary" -docs "${GRANARY_BENCH_DOCS:-}"
+part footprint "$bench" audit -granary "$granary"
 part backup "$bench" backup -granary "$granary" -chunks 100000
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"
 part store gobench "encrypted beside plain, embedded store; 2,000 chunks with vectors, blobs of 8 MiB, an index of 16 MiB" ./storage/sealed '^BenchmarkSealed(Chunks|Blobs|Index)$' "$bulk_time"
 part store gobench "embedded store, encrypted, 25,000 chunks of 800 bytes" ./storage/sealed '^BenchmarkTenHits$' "$store_time"
-part store "$bench" audit -granary "$granary"
 part store gobench "the state of 20,000 documents from its snapshot" ./internal/domain/kb '^BenchmarkRestore$' "$bulk_time"
 part store gobench "SQLite, synchronous=FULL, 300-byte events" ./storage/embedded '^Benchmark(Append|Activate)$' "$store_time"
 part store gobench "SQLite, events in a hash chain beside events without, 16 writers; ratio = chained / bare" ./storage/embedded '^BenchmarkChained$' "$store_time"

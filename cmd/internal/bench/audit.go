@@ -2,14 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
-	"os"
 	"path/filepath"
 
 	"github.com/google/uuid"
@@ -17,7 +14,6 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/storage/pgtest"
 )
 
 const (
@@ -34,40 +30,20 @@ type auditBench struct {
 	users  []http.Header
 }
 
-func measureAudit(ctx context.Context, args []string) (err error) {
+func measureAudit(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("audit", flag.ContinueOnError)
 	granary := flags.String("granary", "bin/granary", "the program")
 	searches := flags.Int("searches", 40_000, "rounded up to a multiple of 2,000")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "granary-audit-*")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	service := httptest.NewServer(newGivenVectors())
-	defer service.Close()
-	pg, err := pgtest.Start(ctx, pgtest.Options{TCP: true})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, pg.Stop()) }()
-	gossip, _ := freeAddress(ctx) // the server reports an empty address
-	actors, _ := freeAddress(ctx)
-	b := &auditBench{corpus: newCorpus(5, 8, false), server: &engineServer{granary: *granary, dir: filepath.Join(dir, "node"), settings: fmt.Sprintf(
-		"embedding: {provider: openai, url: %q, model: given, dims: %d}\nstore: %q\nauth: {key_file: %q}\ncluster: {gossip: %q, actors: %q}\n"+
-			"audit: {checkpoint_every: 1s}\ntrusted_proxies: [127.0.0.1/32]\n",
-		service.URL, dims, pg.URL("postgres"), filepath.Join(dir, "node", "dev-key"), gossip, actors)}}
-	defer b.server.stop()
-	if b.db, err = pgx.Connect(ctx, pg.URL("postgres")); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, b.db.Close(ctx)) }()
-	if err := b.prepare(ctx); err != nil {
-		return err
-	}
-	return b.measure(ctx, max(*searches, 1))
+	return onPostgres(ctx, *granary, "audit: {checkpoint_every: 1s}\ntrusted_proxies: [127.0.0.1/32]\n", func(s *engineServer, db *pgx.Conn) error {
+		b := &auditBench{server: s, db: db, corpus: newCorpus(5, 8, false)}
+		if err := b.prepare(ctx); err != nil {
+			return err
+		}
+		return b.measure(ctx, max(*searches, 1))
+	})
 }
 
 // prepare starts the server, adds documents, and gives each user a token and an address.

@@ -18,7 +18,7 @@ import (
 )
 
 // footprint measures what a text takes in PostgreSQL and in its write-ahead log (O3).
-func footprint(ctx context.Context, args []string) (err error) {
+func footprint(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("footprint", flag.ContinueOnError)
 	granary := flags.String("granary", "bin/granary", "the program")
 	docs := flags.String("docs", "", "a folder of Markdown files; without it, the text is generated")
@@ -31,6 +31,11 @@ func footprint(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
+	return onPostgres(ctx, *granary, "", func(s *engineServer, db *pgx.Conn) error { return measureFootprint(ctx, s, db, texts, kind) })
+}
+
+// onPostgres calls measure with a new database and a server for it, which is not started yet.
+func onPostgres(ctx context.Context, granary, settings string, measure func(*engineServer, *pgx.Conn) error) (err error) {
 	dir, err := os.MkdirTemp("", "granary-footprint-*")
 	if err != nil {
 		return err
@@ -45,7 +50,7 @@ func footprint(ctx context.Context, args []string) (err error) {
 	defer func() { err = errors.Join(err, pg.Stop()) }()
 	gossip, _ := freeAddress(ctx) // the server reports an empty address
 	actors, _ := freeAddress(ctx)
-	server := &engineServer{granary: *granary, dir: filepath.Join(dir, "node"), settings: fmt.Sprintf(
+	server := &engineServer{granary: granary, dir: filepath.Join(dir, "node"), settings: settings + fmt.Sprintf(
 		"embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\nstore: %q\nauth: {key_file: %q}\ncluster: {gossip: %q, actors: %q}\n",
 		service.URL, dims, pg.URL("postgres"), filepath.Join(dir, "node", "dev-key"), gossip, actors)}
 	defer server.stop()
@@ -54,7 +59,7 @@ func footprint(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, db.Close(ctx)) }()
-	return measureFootprint(ctx, server, db, texts, kind)
+	return measure(server, db)
 }
 
 // defaultWAL returns PostgreSQL's defaults for the settings that decide the size of the log.
