@@ -60,6 +60,7 @@ type Config struct {
 
 	Failures     Failures // of this node's grains
 	brokenChains atomic.Int64
+	smallSaves   saveSlots
 }
 
 // BrokenChains counts the loads that failed because a journal's hash chain did not verify.

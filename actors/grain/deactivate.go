@@ -95,7 +95,8 @@ func (c *Core) Leave() {
 		timeout = HandOffSave
 	}
 	var encode func() ([]byte, error)
-	if c.owned && behind > 0 && (behind >= minHandOffEvents || !c.stopping || c.cfg.SingleNode) {
+	optional := c.stopping && behind < minHandOffEvents
+	if c.owned && behind > 0 && (!optional || c.cfg.SingleNode) {
 		encode = c.grain.Freeze()
 	}
 	if encode == nil {
@@ -104,7 +105,11 @@ func (c *Core) Leave() {
 	}
 	fence, snap := c.fence, c.SnapshotPosition()
 	go func() {
-		c.save(fence, snap, encode, timeout)
+		if optional {
+			c.saveIfTime(fence, snap, encode)
+		} else {
+			c.save(fence, snap, encode, timeout)
+		}
 		c.Tell(&savedMsg{seq: snap.Seq})
 	}()
 }

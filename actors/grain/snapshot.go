@@ -3,6 +3,7 @@ package grain
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -26,6 +27,31 @@ func (c *Core) save(fence journal.Fence, snap journal.Snapshot, encode func() ([
 	}
 	if errors.Is(err, journal.ErrFenced) {
 		c.Tell(&FenceLost{Fence: fence})
+	}
+}
+
+const (
+	maxSmallSaves = 64              // at a time; enough to fill the store's group commits
+	smallSaveWait = 5 * time.Second // leaves time to save and release within DrainTimeout
+)
+
+// saveSlots limits concurrent saves. The zero value is ready to use.
+type saveSlots struct {
+	once  sync.Once
+	taken chan struct{}
+}
+
+// saveIfTime saves a snapshot that spares the next load only a few events. A node that stops may have
+// thousands of these. They take turns, so that they delay no larger snapshot and no release, and those
+// whose turn comes too late are skipped.
+func (c *Core) saveIfTime(fence journal.Fence, snap journal.Snapshot, encode func() ([]byte, error)) {
+	slots := &c.cfg.smallSaves
+	slots.once.Do(func() { slots.taken = make(chan struct{}, maxSmallSaves) })
+	select {
+	case slots.taken <- struct{}{}:
+		c.save(fence, snap, encode, HandOffSave)
+		<-slots.taken
+	case <-time.After(smallSaveWait):
 	}
 }
 
