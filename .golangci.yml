@@ -149,7 +149,7 @@ linters:
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/kbgrain, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         internal:
-          files: ["**/internal/{domain,pipeline,search,breaker,cache,s3,tracing}/**", "!$test"]
+          files: ["**/internal/{domain,pipeline,search,breaker,cache,clip,s3,tracing}/**", "!$test"]
           deny:
             - {pkg: granary.dev/granary/actors, desc: "plain packages know no actor"}
         connector:

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -71,7 +72,7 @@ func (s asking) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.As
 	if err := send(first); err != nil {
 		return err
 	}
-	turn := storedTurn{Question: clipStored(req.GetQuestion())}
+	turn := storedTurn{Question: clip.Bytes(req.GetQuestion(), storedTextBytes)}
 	end := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
 	if hits := r.found.GetHits(); len(hits) > 0 {
 		end, err = s.cfg.Answers.Answer(ctx, req, hits, func(text string, cited []int) error {

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -40,16 +40,12 @@ func (t *storedTurn) add(s *v1.AnswerStatement) {
 	if s.GetUncited() || len(t.Answer) >= storedTextBytes {
 		return
 	}
-	t.Answer = clipStored(t.Answer + s.GetText())
+	t.Answer = clip.Bytes(t.Answer+s.GetText(), storedTextBytes)
 	for _, c := range s.GetCitations() {
 		if !slices.Contains(t.Documents, c.GetDocument()) {
 			t.Documents = append(t.Documents, c.GetDocument())
 		}
 	}
-}
-
-func clipStored(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), storedTextBytes)], "")
 }
 
 // conversationKey binds an answer's id to its caller, so that nobody else can continue the conversation.
@@ -78,7 +74,7 @@ func (s asking) loadConversation(ctx context.Context, req *v1.AskRequest) (turns
 		}
 	}
 	for _, t := range req.GetHistory() {
-		turns = append(turns, storedTurn{Question: clipStored(t.GetQuestion()), Answer: clipStored(t.GetAnswer())})
+		turns = append(turns, storedTurn{Question: clip.Bytes(t.GetQuestion(), storedTextBytes), Answer: clip.Bytes(t.GetAnswer(), storedTextBytes)})
 	}
 	return turns, nil
 }

@@ -7,13 +7,13 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -96,25 +96,18 @@ const (
 	maxErrorFields = 32
 )
 
-// boundError returns a copy of e whose size does not depend on the request.
+// boundError returns a copy of e whose size does not depend on the request. Texts are shortened in
+// the middle, because their end often says what to do.
 func boundError(e *kb.Error) *kb.Error {
 	out := *e
-	out.Message = truncate(e.Message, maxErrorText)
+	out.Message = clip.Middle(e.Message, maxErrorText, "…")
 	out.Fields = slices.Clone(e.Fields[:min(len(e.Fields), maxErrorFields)])
 	for i, f := range out.Fields {
-		out.Fields[i] = kb.FieldViolation{Field: truncate(f.Field, maxErrorDetail), Description: truncate(f.Description, maxErrorDetail)}
+		out.Fields[i] = kb.FieldViolation{Field: clip.Middle(f.Field, maxErrorDetail, "…"), Description: clip.Middle(f.Description, maxErrorDetail, "…")}
 	}
 	out.Metadata = maps.Clone(e.Metadata)
 	for key, value := range out.Metadata {
-		out.Metadata[key] = truncate(value, maxErrorText)
+		out.Metadata[key] = clip.Middle(value, maxErrorText, "…")
 	}
 	return &out
-}
-
-// truncate shortens a text in the middle, because its end often says what to do.
-func truncate(text string, size int) string {
-	if len(text) <= size {
-		return text
-	}
-	return strings.ToValidUTF8(text[:size/2]+"…"+text[len(text)-size/2:], "")
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
@@ -97,5 +98,5 @@ func sliceText(text string, offset int64, limit int) string {
 	for from < len(text) && !utf8.RuneStart(text[from]) {
 		from++
 	}
-	return wire.Truncate(text[from:], limit)
+	return clip.Bytes(text[from:], limit)
 }

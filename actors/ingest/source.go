@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -150,7 +151,7 @@ func (j *Job) parseAndChunk(ctx context.Context, source kb.Source) (*pipeline.Pa
 
 // ContentOf returns the metadata that is stored about a parsed source.
 func ContentOf(p *pipeline.Parsed) kb.Content {
-	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: wire.Truncate(p.Title, 500), Pages: p.Pages, Warnings: wire.TruncateAll(p.Warnings),
+	return kb.Content{MediaType: p.MediaType, Language: p.Language, Title: clip.Bytes(p.Title, 500), Pages: p.Pages, Warnings: wire.TruncateAll(p.Warnings),
 		Date: dateOf(p.Metadata)}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/fetch"
@@ -169,5 +170,5 @@ func pageName(address string) string {
 	if u.RawQuery != "" {
 		name += "?" + u.RawQuery
 	}
-	return wire.Truncate(cmp.Or(name, u.Host), 1000)
+	return clip.Bytes(cmp.Or(name, u.Host), 1000)
 }

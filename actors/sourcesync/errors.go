@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/ingest"
-	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -16,7 +16,7 @@ import (
 func describeError(err error) *kb.DocumentError {
 	if e, ok := errors.AsType[*connector.Error](err); ok {
 		e = explainNetworkError(e)
-		return &kb.DocumentError{Reason: string(e.Kind), Message: wire.Truncate(e.Message, 1000), Stage: "fetch",
+		return &kb.DocumentError{Reason: string(e.Kind), Message: clip.Bytes(e.Message, 1000), Stage: "fetch",
 			Retryable: e.Kind == connector.Throttled || e.Kind == connector.Unavailable}
 	}
 	if e, ok := errors.AsType[*kb.Error](err); ok {
@@ -70,9 +70,9 @@ func refusal(err error) error {
 	if e = explainNetworkError(e); e.Kind == connector.InvalidSetting {
 		code = kb.CodeInvalidArgument
 	}
-	out := kb.Errorf(code, string(e.Kind), "%s", wire.Truncate(e.Message, 1000))
+	out := kb.Errorf(code, string(e.Kind), "%s", clip.Bytes(e.Message, 1000))
 	if e.Setting != "" {
-		return out.With("setting", wire.Truncate(e.Setting, 64))
+		return out.With("setting", clip.Bytes(e.Setting, 64))
 	}
 	return out
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -34,7 +35,7 @@ func storable(s string, maxBytes int) string {
 
 // printable makes text from a source fit for names and messages.
 func printable(s string, maxBytes int) string {
-	return wire.Truncate(strings.Map(func(r rune) rune {
+	return clip.Bytes(strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return ' '
 		}

@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -170,7 +171,7 @@ func (r *Run) recordFailure(address string, err error) {
 		r.quotaErr = e
 	}
 	if r.result.Failed++; len(r.result.Failures) < maxFailures {
-		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: wire.Truncate(address, 2048), Reason: e.Reason, Message: wire.Truncate(e.Message, 500)})
+		r.result.Failures = append(r.result.Failures, kb.PageFailure{Address: clip.Bytes(address, 2048), Reason: e.Reason, Message: clip.Bytes(e.Message, 500)})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -330,11 +331,7 @@ func (l *Log) Stats() Stats {
 // clean makes fields fit for every store before they are hashed.
 func clean(a journal.Access) journal.Access {
 	for _, f := range []*string{&a.Principal, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason} {
-		s := strings.ReplaceAll(strings.ToValidUTF8(*f, "?"), "\x00", "?")
-		if len(s) > maxFieldBytes {
-			s = strings.ToValidUTF8(s[:maxFieldBytes], "")
-		}
-		*f = s
+		*f = clip.Bytes(strings.ReplaceAll(strings.ToValidUTF8(*f, "?"), "\x00", "?"), maxFieldBytes)
 	}
 	a.Time = a.Time.UTC().Truncate(time.Microsecond)
 	a.Duration = a.Duration.Truncate(time.Microsecond)

@@ -3,21 +3,11 @@ package wire
 import (
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
-)
 
-// Truncate truncates s to at most limit bytes, at a rune boundary.
-func Truncate(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	for limit > 0 && !utf8.RuneStart(s[limit]) {
-		limit--
-	}
-	return s[:limit]
-}
+	"granary.dev/granary/internal/clip"
+)
 
 // TruncateAll keeps the first 20 strings and truncates each to 300 bytes, in place.
 func TruncateAll(in []string) []string {
@@ -25,7 +15,7 @@ func TruncateAll(in []string) []string {
 		in = in[:20]
 	}
 	for i := range in {
-		in[i] = Truncate(in[i], 300)
+		in[i] = clip.Bytes(in[i], 300)
 	}
 	return in
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -67,7 +68,7 @@ func described(k *v1.KnowledgeBase) string {
 	}
 	out := fmt.Sprintf("%s, %d documents", named(k), documents)
 	if about := strings.Join(strings.Fields(k.GetDescription()), " "); about != "" {
-		out += ": " + clip(about, aboutChars)
+		out += ": " + clip.Runes(about, aboutChars)
 	}
 	return out
 }
@@ -171,12 +172,4 @@ func each(n int, do func(i int)) {
 		})
 	}
 	all.Wait()
-}
-
-// clip cuts a text to so many characters.
-func clip(s string, most int) string {
-	if r := []rune(s); len(r) > most {
-		return string(r[:most-1]) + "…"
-	}
-	return s
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -46,7 +47,7 @@ func (t *tools) facets(ctx context.Context, in facetsIn) (*mcp.CallToolResult, e
 	for _, f := range r.GetFacets() {
 		out.WriteString(facetLine(f))
 	}
-	listed := clip(out.String(), facetsChars)
+	listed := clip.Runes(out.String(), facetsChars)
 	if r.GetMoreFields() || listed != out.String() {
 		listed += "\n[The list is incomplete. Pass field, prefix or filter to narrow it.]\n"
 	}
@@ -59,7 +60,7 @@ func facetLine(f *v1.Facet) string {
 	}
 	var values []string
 	for _, v := range f.GetValues() {
-		values = append(values, fmt.Sprintf("%s (%d)", strconv.Quote(clip(v.GetValue(), facetValueChars)), v.GetCount()))
+		values = append(values, fmt.Sprintf("%s (%d)", strconv.Quote(clip.Runes(v.GetValue(), facetValueChars)), v.GetCount()))
 	}
 	if more := int(f.GetValueCount()) - len(values); more > 0 {
 		values = append(values, fmt.Sprintf("and %d more", more))

@@ -11,6 +11,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -64,12 +65,12 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 	// Chunks share sentences with their neighbours.
 	lines = slices.CompactFunc(lines, func(a, b line) bool { return a.place == b.place })
 	if len(lines) == 0 {
-		return text(fmt.Sprintf("No line contains %q. Partial words and regular expressions do not match: use whole words, or use query.", clip(pattern, lineChars))), nil
+		return text(fmt.Sprintf("No line contains %q. Partial words and regular expressions do not match: use whole words, or use query.", clip.Runes(pattern, lineChars))), nil
 	}
 	var out strings.Builder
 	for i, l := range lines[:min(grepLines, len(lines))] {
 		if i == 0 || l.document != lines[i-1].document {
-			fmt.Fprintf(&out, "\n%s\n", clip(l.name, titleChars))
+			fmt.Fprintf(&out, "\n%s\n", clip.Runes(l.name, titleChars))
 		}
 		fmt.Fprintf(&out, "%s: %s\n", l.place, l.text)
 	}
@@ -124,7 +125,7 @@ func around(l string, at int) string {
 	for from > 0 && !utf8.RuneStart(l[from]) {
 		from--
 	}
-	out := strings.TrimSpace(clip(l[from:], lineChars))
+	out := strings.TrimSpace(clip.Runes(l[from:], lineChars))
 	if from > 0 {
 		out = "…" + out
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -103,5 +104,5 @@ func titleOf(hit *v1.Hit) string {
 	if name == "" {
 		name = placeOf(hit.GetDocument(), 0, 0).document
 	}
-	return clip(strings.Join(slices.Compact(append([]string{name}, hit.GetHeadings()...)), " › "), titleChars)
+	return clip.Runes(strings.Join(slices.Compact(append([]string{name}, hit.GetHeadings()...)), " › "), titleChars)
 }

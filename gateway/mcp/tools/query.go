@@ -9,6 +9,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -55,7 +56,7 @@ func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, err
 	for i, hit := range r.GetHits() {
 		one := passage(ctx, i+1, hit)
 		if i == 0 && utf8.RuneCountInString(one) > room {
-			one = clip(one, room) + "\n[Passage truncated. Use read for the rest.]\n"
+			one = clip.Runes(one, room) + "\n[Passage truncated. Use read for the rest.]\n"
 		}
 		room -= utf8.RuneCountInString(one)
 		if i > 0 && room < 0 {

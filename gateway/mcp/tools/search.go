@@ -11,6 +11,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -66,7 +67,7 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 	}
 	for _, hit := range found.GetHits()[:min(searchResults, len(found.GetHits()))] {
 		p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
-		out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip(hit.GetText(), resultChars), hitLink(ctx, hit)})
+		out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip.Runes(hit.GetText(), resultChars), hitLink(ctx, hit)})
 	}
 	out.Message = strings.TrimSpace(failureNote(found) + " " + correctionNote(found))
 	if more {
@@ -130,7 +131,7 @@ func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, err
 	out := fetchOut{ID: in.ID, Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document), Text: part.text,
 		URL: link(inside.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
 	for key, value := range d.GetMetadata() {
-		out.Metadata[key] = clip(value, valueChars)
+		out.Metadata[key] = clip.Runes(value, valueChars)
 	}
 	out.Metadata["version"] = fmt.Sprint(part.version)
 	var notes []string

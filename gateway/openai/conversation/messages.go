@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"granary.dev/granary/gateway/openai/wire"
+	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -53,7 +54,7 @@ func (c *Content) UnmarshalJSON(data []byte) error {
 		case "text", "input_text", "output_text":
 			texts = append(texts, p.Text)
 		default:
-			c.unsupported = "'" + clip(p.Type, 40) + "'"
+			c.unsupported = "'" + clip.Bytes(p.Type, 40) + "'"
 		}
 	}
 	c.Text = strings.Join(texts, "\n")
@@ -86,13 +87,13 @@ func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.
 		return nil, wire.Invalid(param, "The question must be text only, but has content of type "+kind+".")
 	}
 	turns := turnsOf(dialog)
-	out.Style = clip(strings.TrimSpace(strings.Join(style, "\n")), maxTextBytes)
+	out.Style = clip.Bytes(strings.TrimSpace(strings.Join(style, "\n")), maxTextBytes)
 	out.Question, out.History = turns[len(turns)-1].GetQuestion(), turns[:len(turns)-1]
 	if strings.TrimSpace(out.GetQuestion()) == "" {
 		return nil, wire.Invalid(param, "The question must not be empty.")
 	}
 	for _, t := range out.GetHistory() {
-		t.Question = clipMiddle(t.GetQuestion(), maxTurnBytes)
+		t.Question = clip.Middle(t.GetQuestion(), maxTurnBytes, "\n")
 	}
 	return out, nil
 }
@@ -103,12 +104,12 @@ func turnsOf(dialog []Message) (turns []*v1.Turn) {
 	for i, m := range dialog {
 		switch last := len(turns) - 1; {
 		case m.Role == "user" && i > 0 && dialog[i-1].Role == "user":
-			turns[last].Question = clipMiddle(turns[last].GetQuestion()+"\n"+withoutAttachments(m.Content.Text), maxTextBytes)
+			turns[last].Question = clip.Middle(turns[last].GetQuestion()+"\n"+withoutAttachments(m.Content.Text), maxTextBytes, "\n")
 		case m.Role == "user":
-			turns = append(turns, &v1.Turn{Question: clipMiddle(withoutAttachments(m.Content.Text), maxTextBytes)})
+			turns = append(turns, &v1.Turn{Question: clip.Middle(withoutAttachments(m.Content.Text), maxTextBytes, "\n")})
 		case last >= 0:
 			answer, _, _ := strings.Cut(m.Content.Text, SourcesHeading)
-			turns[last].Answer = clip(turns[last].GetAnswer()+answer, maxTurnBytes)
+			turns[last].Answer = clip.Bytes(turns[last].GetAnswer()+answer, maxTurnBytes)
 		}
 	}
 	return turns
@@ -127,17 +128,6 @@ func withoutAttachments(text string) string {
 		rest, _, _ = strings.Cut(query, "</user_query>")
 	}
 	return strings.TrimSpace(rest)
-}
-
-// clip truncates text to at most n bytes at a rune boundary.
-func clip(text string, n int) string { return strings.ToValidUTF8(text[:min(len(text), n)], "") }
-
-// clipMiddle shortens text to at most n bytes. It keeps both ends, because a question may precede or follow pasted text.
-func clipMiddle(text string, n int) string {
-	if len(text) <= n {
-		return text
-	}
-	return clip(text, n/2-1) + "\n" + strings.ToValidUTF8(text[len(text)-n/2:], "")
 }
 
 // SetKnowledgeBases names the one or several knowledge bases that a question is answered from.

@@ -4,6 +4,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"strings"
+
+	"granary.dev/granary/internal/clip"
 )
 
 // Question is the input for an answer.
@@ -59,7 +61,7 @@ func newMark() string { return rand.Text()[:12] }
 // instructions before and after it. It also returns how many passages fit into maxBytes.
 func prompt(q Question, mark string, maxBytes int) (messages []message, passages int) {
 	history := recentHistory(q.History, maxBytes/historyShare)
-	wishes, question := clip(strings.TrimSpace(sanitize(q.Style)), maxBytes/textShare), clipMiddle(strings.TrimSpace(sanitize(q.Text)), maxBytes/textShare)
+	wishes, question := clip.Bytes(strings.TrimSpace(sanitize(q.Style)), maxBytes/textShare), clip.Middle(strings.TrimSpace(sanitize(q.Text)), maxBytes/textShare, " … ")
 	budget := max(maxBytes-len(history)-len(wishes)-len(question), maxBytes/textShare)
 	left := budget
 	var b strings.Builder
@@ -69,7 +71,7 @@ func prompt(q Question, mark string, maxBytes int) (messages []message, passages
 			if i > 0 {
 				break
 			}
-			text = clip(text, min(budget, maxBytes/2))
+			text = clip.Bytes(text, min(budget, maxBytes/2))
 		}
 		fmt.Fprintf(&b, "%s passage %d: %s\n%s\n%[1]s end of passage %[2]d\n\n", mark, i+1, title, text)
 		passages++

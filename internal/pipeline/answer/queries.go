@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"granary.dev/granary/internal/clip"
 )
 
 // MaxQueries is the most queries that are derived from a question. The question itself is searched for as well.
@@ -43,7 +45,7 @@ var (
 func ruleQueries(q Question) []string {
 	question := essence(q.Text)
 	queries := slices.Concat(contextQueries(question, q.History), splitQuestion(question))
-	if question != oneLine(clip(q.Text, maxQueryBytes)) {
+	if question != oneLine(clip.Bytes(q.Text, maxQueryBytes)) {
 		queries = append(queries, question)
 	}
 	return distinctQueries(q.Text, queries)
@@ -51,7 +53,7 @@ func ruleQueries(q Question) []string {
 
 // essence returns a question without its courtesies, on one line.
 func essence(question string) string {
-	question = clip(question, maxQueryBytes)
+	question = clip.Bytes(question, maxQueryBytes)
 	if rest := oneLine(courtesy.ReplaceAllString(question, " ")); strings.ContainsFunc(rest, unicode.IsLetter) {
 		return rest
 	}

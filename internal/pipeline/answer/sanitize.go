@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"granary.dev/granary/internal/clip"
 )
 
 // noAnswer is what the model writes when the passages do not answer the question.
@@ -38,21 +40,5 @@ func sanitize(text string) string {
 
 // sanitizeLine returns the sanitized text on one line of at most n bytes.
 func sanitizeLine(text string, n int) string {
-	return clip(oneLine(sanitize(clip(text, 4*n))), n)
-}
-
-// clip truncates text to at most n bytes at a rune boundary.
-func clip(text string, n int) string {
-	if len(text) <= n {
-		return text
-	}
-	return strings.ToValidUTF8(text[:max(n, 0)], "")
-}
-
-// clipMiddle shortens text to about n bytes. It keeps both ends, because a question may precede or follow pasted text.
-func clipMiddle(text string, n int) string {
-	if len(text) <= n {
-		return text
-	}
-	return clip(text, n/2) + " … " + strings.ToValidUTF8(text[len(text)-n/2:], "")
+	return clip.Bytes(oneLine(sanitize(clip.Bytes(text, 4*n))), n)
 }

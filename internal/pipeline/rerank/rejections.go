@@ -3,9 +3,9 @@ package rerank
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/pipeline/service"
 )
 
@@ -51,9 +51,9 @@ func (r *Reranker) scoreBatch(ctx context.Context, question string, texts []stri
 		limit = max(limit/2, minClipBytes)
 		clipped := make([]string, len(texts))
 		for i, text := range texts {
-			clipped[i] = clip(text, limit)
+			clipped[i] = clip.Bytes(text, limit)
 		}
-		if scores, err = r.call(ctx, clip(question, limit), clipped, time.Until(until)); err == nil {
+		if scores, err = r.call(ctx, clip.Bytes(question, limit), clipped, time.Until(until)); err == nil {
 			return scores, nil
 		}
 	}
@@ -65,6 +65,3 @@ func (r *Reranker) probe(ctx context.Context, limit time.Duration) error {
 	_, err := r.call(ctx, "hello", []string{"hello"}, limit)
 	return err
 }
-
-// clip returns at most the first n bytes of text, without a partial character.
-func clip(text string, n int) string { return strings.ToValidUTF8(text[:min(n, len(text))], "") }

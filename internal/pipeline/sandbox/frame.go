@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
 )
@@ -50,6 +51,9 @@ type answerFrame struct {
 	// Pages above 0 make it a question: a picture with so many follows.
 	Pages int `json:"pages,omitempty"`
 }
+
+// maxMessage keeps error messages to a size fit for logs, in bytes.
+const maxMessage = 1024
 
 // errorFrame carries a pipeline.Error, or with an empty Reason another error.
 type errorFrame struct {
@@ -185,26 +189,23 @@ func toErrorFrame(err error) *errorFrame {
 	if e, ok := errors.AsType[*pipeline.Error](err); ok {
 		f := &errorFrame{Reason: e.Reason, Message: e.Message, Retryable: e.Retryable}
 		if e.Err != nil {
-			f.Cause = clip(e.Err.Error())
+			f.Cause = clip.Bytes(e.Err.Error(), maxMessage)
 		}
 		return f
 	}
-	return &errorFrame{Cause: clip(err.Error())}
+	return &errorFrame{Cause: clip.Bytes(err.Error(), maxMessage)}
 }
 
 func (f *errorFrame) toError() error {
 	var cause error
 	if f.Cause != "" {
-		cause = errors.New(clip(f.Cause))
+		cause = errors.New(clip.Bytes(f.Cause, maxMessage))
 	}
 	if f.Reason == "" {
 		return fmt.Errorf("parse worker: %w", cause)
 	}
-	return &pipeline.Error{Stage: "parse", Reason: clip(f.Reason), Message: clip(f.Message), Retryable: f.Retryable, Err: cause}
+	return &pipeline.Error{Stage: "parse", Reason: clip.Bytes(f.Reason, maxMessage), Message: clip.Bytes(f.Message, maxMessage), Retryable: f.Retryable, Err: cause}
 }
-
-// clip keeps messages to a size fit for logs.
-func clip(s string) string { return s[:min(len(s), 1024)] }
 
 // blockBytes is the most one encoded block takes: six varints of 32 bits.
 const blockBytes = 6 * binary.MaxVarintLen32

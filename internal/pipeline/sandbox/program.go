@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"time"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/pipeline/parse"
 )
 
@@ -59,7 +60,7 @@ func (p *Pool) Run(ctx context.Context, program Program) ([]byte, error) {
 	case v != verdictNone:
 		return nil, parseError(parse.ReasonTimeout, fmt.Sprintf("OCR of an image took more than %v", program.CPUTime), v == verdictWall, err)
 	}
-	return nil, fmt.Errorf("%w: %w: %s", ErrProgramFailed, err, clip(w.stderr.take()))
+	return nil, fmt.Errorf("%w: %w: %s", ErrProgramFailed, err, clip.Bytes(w.stderr.take(), maxMessage))
 }
 
 // startProgram starts a worker that confines itself and becomes the program.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -128,7 +129,7 @@ func (l *Log) expire(now time.Time) {
 // JSON, become spaces. The copy releases the memory of a long query.
 func truncateQuery(query string) string {
 	if query = strings.TrimSpace(query); len(query) > maxQueryBytes {
-		query = strings.Clone(strings.ToValidUTF8(query[:maxQueryBytes], ""))
+		query = strings.Clone(clip.Bytes(query, maxQueryBytes))
 	}
 	return strings.Map(func(r rune) rune { return max(r, ' ') }, query)
 }
