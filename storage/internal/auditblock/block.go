@@ -142,7 +142,7 @@ func appendTexts(raw []byte, records []journal.Access, column int) []byte {
 // Decode returns the block's records with their hashes, or a [*journal.DamagedBlockError].
 func (b *Block) Decode() ([]journal.Access, error) {
 	var d decoder
-	if !d.parse(b) || !d.link() {
+	if !d.inflate(b.Data) || !d.parse(b) || !d.link() {
 		return nil, b.damaged()
 	}
 	return d.records, nil
@@ -162,8 +162,8 @@ func (b *Block) Trim(upTo int64) (Block, error) {
 	return Encode(records[last].Hash, records[last+1:])
 }
 
-// decoder decodes in two steps, so that a query hashes only the blocks that have a match. It reuses
-// its buffers for the next block.
+// decoder inflates, parses and links a block. A query skips the later steps for a block without a
+// match. The decoder reuses its buffers for the next block.
 type decoder struct {
 	records    []journal.Access
 	prev, last []byte // hashes
@@ -175,7 +175,7 @@ type decoder struct {
 
 // parse reads the records without their hashes, and reports whether the block is well-formed.
 func (d *decoder) parse(b *Block) bool {
-	if b.First < 1 || b.Last < b.First || b.Last-b.First >= journal.AccessBlockRecords || !d.inflate(b.Data) {
+	if b.First < 1 || b.Last < b.First || b.Last-b.First >= journal.AccessBlockRecords {
 		return false
 	}
 	n := int(b.Last - b.First + 1)
@@ -214,6 +214,9 @@ func (d *decoder) inflate(data []byte) bool {
 	d.rest, d.malformed = d.inflated.Bytes(), false
 	return err == nil && n < maxInflated && compressed.Len() == 0
 }
+
+// mayContain reports whether a field of the inflated block may have this value.
+func (d *decoder) mayContain(text string) bool { return bytes.Contains(d.rest, []byte(text)) }
 
 func (d *decoder) number() int64 {
 	n, size := binary.Varint(d.rest)

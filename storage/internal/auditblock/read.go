@@ -137,6 +137,12 @@ func (p *page) add(b *Block) error {
 		return nil
 	}
 	d := &p.decoder
+	if !d.inflate(b.Data) {
+		return b.damaged()
+	}
+	if !d.mayContain(p.query.Principal) || !d.mayContain(p.query.Method) {
+		return nil
+	}
 	if !d.parse(b) {
 		return b.damaged()
 	}
