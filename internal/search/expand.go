@@ -109,9 +109,6 @@ func (r *searchRun) noteExpansion(word string, terms []string) {
 // addAlternatives adds a posting list for each alternative and segment. A chunk is scored only for
 // the first that it matches, and only if it lacks the word itself.
 func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
-	if len(alternatives) == 0 {
-		return
-	}
 	for _, a := range alternatives {
 		for i, terms := range a.words {
 			slices.Sort(terms)
@@ -119,14 +116,19 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 			r.noteExpansion(t.word, a.words[i])
 		}
 	}
+	if alternatives = t.withoutOwnForms(alternatives); len(alternatives) == 0 {
+		return
+	}
 	for seg := range r.view.segs {
-		var matched bitmap
+		s := &r.view.segs[seg]
 		for _, a := range alternatives {
-			found := r.view.segs[seg].withoutHidden(r.view.segs[seg].seg.terms.match(a.words))
-			if len(found) > 0 && matched == nil {
-				matched = t.chunksIn(seg, r.view.segs[seg].seg.Chunks())
+			found := s.withoutHidden(s.seg.terms.match(a.words))
+			for i := range t.lists {
+				if l := &t.lists[i]; l.seg == seg {
+					found = l.removeFrom(found, &s.seg.terms)
+				}
 			}
-			t.addList(seg, slices.DeleteFunc(found, func(o occurrence) bool { return matched.has(o.chunk) }), a.share, matched)
+			t.addList(seg, found, a.share)
 		}
 	}
 	slices.SortStableFunc(t.lists, func(a, b wordList) int { return cmp.Compare(a.seg, b.seg) })
@@ -134,28 +136,45 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 	t.idf = idf(t.df, r.view.population())
 }
 
-// chunksIn returns the chunks of a segment that are in the word's lists.
-func (t *wordTerm) chunksIn(seg, chunks int) bitmap {
-	with := newBitmap(chunks)
-	for _, l := range t.lists {
-		if l.seg == seg {
-			for p := readPostings(l.list); p.next(); {
-				with.set(uint32(p.chunk))
-			}
+// withoutOwnForms drops the terms that the word matches anyway. A plural often has the stem of its singular.
+func (t *wordTerm) withoutOwnForms(alternatives []alternative) (out []alternative) {
+	for _, a := range alternatives {
+		if len(a.words) == 1 {
+			a.words = [][]string{slices.DeleteFunc(slices.Clone(a.words[0]), func(term string) bool {
+				return slices.ContainsFunc(t.forms, func(f form) bool { return f.term == term })
+			})}
+		}
+		if len(a.words) != 1 || len(a.words[0]) > 0 {
+			out = append(out, a)
 		}
 	}
-	return with
+	return out
 }
 
-// addList adds occurrences as a posting list that is in no dictionary, and marks their chunks.
-func (t *wordTerm) addList(seg int, found []occurrence, share float32, matched bitmap) {
+// removeFrom removes the list's chunks from sorted occurrences. d is the dictionary of its segment.
+func (l *wordList) removeFrom(found []occurrence, d *termDict) []occurrence {
+	if len(found)*lookupCost < postingCount(l.list) {
+		return slices.DeleteFunc(found, func(o occurrence) bool { return l.frequency(d, o.chunk) > 0 })
+	}
+	p, kept := readPostings(l.list), found[:0]
+	for _, o := range found {
+		for p.chunk < int64(o.chunk) && p.next() {
+		}
+		if p.chunk != int64(o.chunk) {
+			kept = append(kept, o)
+		}
+	}
+	return kept
+}
+
+// addList adds occurrences as a posting list that is in no dictionary.
+func (t *wordTerm) addList(seg int, found []occurrence, share float32) {
 	if len(found) == 0 {
 		return
 	}
 	w := beginPostings(nil, len(found))
 	for _, o := range found {
 		w.add(o.chunk, o.freq)
-		matched.set(o.chunk)
 	}
 	t.lists = append(t.lists, wordList{seg: seg, list: w.out, share: share, skips: buildSkips(w.out)})
 	t.df += len(found)
@@ -174,24 +193,56 @@ func (d *termDict) match(words [][]string) (found []occurrence) {
 }
 
 // union merges the postings of terms.
-func (d *termDict) union(terms []string) (found []occurrence) {
+func (d *termDict) union(terms []string) []occurrence {
+	var lists [][]byte
 	for _, term := range terms {
 		if at, ok := d.find(term); ok {
-			for p := readPostings(d.list(at)); p.next(); {
-				found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
-			}
+			lists = append(lists, d.list(at))
 		}
 	}
-	slices.SortFunc(found, func(a, b occurrence) int { return cmp.Compare(a.chunk, b.chunk) })
-	merged := found[:0]
-	for _, o := range found {
-		if n := len(merged); n > 0 && merged[n-1].chunk == o.chunk {
-			merged[n-1].freq += o.freq
+	if len(lists) == 0 {
+		return nil
+	}
+	// Sorted by length, the long lists take part in few merges.
+	slices.SortFunc(lists, func(a, b []byte) int { return cmp.Compare(len(a), len(b)) })
+	return unionOf(lists)
+}
+
+// unionOf merges posting lists, of which the shortest come first, in two halves of about equal size.
+func unionOf(lists [][]byte) []occurrence {
+	if len(lists) == 1 {
+		p := readPostings(lists[0])
+		found := make([]occurrence, 0, p.left)
+		for p.next() {
+			found = append(found, occurrence{chunk: uint32(p.chunk), freq: p.freq})
+		}
+		return found
+	}
+	low, high := 1, len(lists)-1
+	for lead := len(lists[0]) - len(lists[high]); low < high; {
+		if lead < 0 {
+			lead, low = lead+len(lists[low]), low+1
 		} else {
-			merged = append(merged, o)
+			lead, high = lead-len(lists[high-1]), high-1
 		}
 	}
-	return merged
+	return mergeOccurrences(unionOf(lists[:low]), unionOf(lists[low:]))
+}
+
+// mergeOccurrences merges two sorted lists, and adds the frequencies of the chunks that are in both.
+func mergeOccurrences(a, b []occurrence) []occurrence {
+	out := make([]occurrence, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		switch {
+		case a[0].chunk < b[0].chunk:
+			out, a = append(out, a[0]), a[1:]
+		case a[0].chunk > b[0].chunk:
+			out, b = append(out, b[0]), b[1:]
+		default:
+			out, a, b = append(out, occurrence{chunk: a[0].chunk, freq: a[0].freq + b[0].freq}), a[1:], b[1:]
+		}
+	}
+	return append(append(out, a...), b...)
 }
 
 // intersect keeps the occurrences whose chunks contain any of terms.

@@ -172,3 +172,16 @@ func (r *searchRun) allowOnly(chunks []uint32) {
 	r.bound += weight
 	r.result.Plan.Allowed = len(chunks)
 }
+
+// chunksIn returns the chunks of a segment that are in the word's lists.
+func (t *wordTerm) chunksIn(seg, chunks int) bitmap {
+	with := newBitmap(chunks)
+	for _, l := range t.lists {
+		if l.seg == seg {
+			for p := readPostings(l.list); p.next(); {
+				with.set(uint32(p.chunk))
+			}
+		}
+	}
+	return with
+}

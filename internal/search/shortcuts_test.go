@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -86,6 +87,46 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 	}
 	if skipped < 20 {
 		t.Errorf("only %d questions had a word skipped", skipped)
+	}
+}
+
+func TestAlternativesAddTheChunksThatLackTheWord_K3(t *testing.T) {
+	r := rand.New(rand.NewPCG(4, 1))
+	v := skewedView(t, r)
+	frequencies := func(lists ...[]byte) map[int64]uint32 {
+		sums := make(map[int64]uint32)
+		for _, list := range lists {
+			for p := readPostings(list); p.next(); {
+				sums[p.chunk] += p.freq
+			}
+		}
+		return sums
+	}
+	d := &v.segs[0].seg.terms
+	for i := range 100 {
+		terms := slices.Compact(slices.Sorted(strings.FieldsSeq(skewedText(r, 1+i%9))))
+		word := v.lookUp(analyzeQuery(fmt.Sprint("e", 1+i%7), nil))[0]
+		var own, others, added [][]byte
+		for _, term := range terms {
+			if at, ok := d.find(term); ok {
+				others = append(others, d.list(at))
+			}
+		}
+		(&searchRun{view: v}).addAlternatives(&word, []alternative{{[][]string{terms}, compoundShare}})
+		for _, l := range word.lists {
+			if l.seg == 0 && l.share == compoundShare {
+				added = append(added, l.list)
+			} else if l.seg == 0 {
+				own = append(own, l.list)
+			}
+		}
+		want := frequencies(others...)
+		for chunk := range frequencies(own...) {
+			delete(want, chunk)
+		}
+		if got := frequencies(added...); !maps.Equal(got, want) {
+			t.Fatalf("%s with %v: got %v, want %v", word.word, terms, got, want)
+		}
 	}
 }
 
