@@ -13,6 +13,7 @@ const (
 	// If a filter allows at most flatScanFactor × √(vectors) rows, all of them are compared. That
 	// is faster than reading the codes of excluded rows.
 	flatScanFactor = 35
+	alwaysFlat     = 10_000 // rows that take too little time to give up an exact result
 
 	shortlistFactor = 0.6 // minimum shortlist, × √(vectors)
 	widenBy         = 4   // factor for a shortlist that was too short
@@ -29,8 +30,7 @@ type probeStats struct{ codes, visited, clusters int }
 // run returns the limit nearest chunks, best first. The first n of them are the
 // true nearest when s.exact is set.
 func (s *scan) run(ctx context.Context, limit, n int) ([]neighbor, error) {
-	narrow := int(flatScanFactor * math.Sqrt(float64(s.vectors)))
-	if s.vectors <= maxExactVectors || s.allowed <= max(narrow, 2*widenBy*limit) {
+	if s.allowed <= max(s.flatLimit(), 2*widenBy*limit) {
 		return s.flat(ctx, limit, n)
 	}
 	probes, uncoded := s.splitByCodes()
@@ -56,6 +56,14 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]neighbor, error) {
 	s.compared, s.workers = uncoded.vectors, uncoded.workers
 	s.rescored += uncoded.rescored
 	return found[:limit], nil
+}
+
+// flatLimit returns up to how many allowed vectors are all compared.
+func (s *scan) flatLimit() int {
+	if s.view.restricted && s.vectors <= maxExactVectors { // codes depend on hidden documents (INV17)
+		return s.vectors
+	}
+	return max(alwaysFlat, int(flatScanFactor*math.Sqrt(float64(s.vectors))))
 }
 
 // splitByCodes returns a probe for each query vector whose sets have codes, and a scan of the

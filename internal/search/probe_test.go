@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/searchtest"
@@ -70,7 +71,7 @@ func TestN2_CodesFindWhatTheScanFinds(t *testing.T) {
 	})
 	t.Run("with a wide filter, also far from the question", func(t *testing.T) {
 		likeTheScan(t, v, questions, "metadata.bucket < 30")
-		likeTheScan(t, v, questions, "metadata.tenth < 2")
+		likeTheScan(t, v, questions, "metadata.tenth < 3")
 	})
 	t.Run("exactly with a narrow one", func(t *testing.T) {
 		if r := find(t, v, nearestTo(t, questions[0], "metadata.bucket = 7")); !r.Plan.Exact || r.Plan.Codes > 0 || len(r.Hits) != 10 {
@@ -139,8 +140,16 @@ func TestN2_CodesFindAmongVectorsWithoutAnyOrder(t *testing.T) {
 		questions = append(questions, searchtest.Unit(random, origin, 64))
 	}
 	x := grownIndex(t, 40_000, func(int) [][]float32 { return [][]float32{searchtest.Unit(random, origin, 64)} })
-	if p := find(t, x.View(), nearestTo(t, questions[0], "")).Plan; !p.Exact || p.Codes > 0 {
-		t.Errorf("not exact at the limit: %+v", p)
+	everything := search.Reader{RuleOf: func(string) (*kb.AccessRule, bool) { return nil, true }, Allows: func(*kb.AccessRule) bool { return true }}
+	exact := answersTo(t, x.View().Restrict(new(search.AccessCache), everything), questions, "")
+	if p := exact.results[0].Plan; !p.Exact || p.Codes > 0 {
+		t.Errorf("INV17: a restricted search is not exact at the limit: %+v", p)
+	}
+	if p := find(t, x.View(), nearestTo(t, questions[0], "metadata.bucket < 24")).Plan; !p.Exact || p.Codes > 0 {
+		t.Errorf("a search of 9,600 vectors is not exact: %+v", p)
+	}
+	if got := answersTo(t, x.View(), questions, ""); got.recall(exact) < 0.99 || got.results[0].Plan.Codes < 39_000 {
+		t.Errorf("recall@10 %.3f at the limit: %+v", got.recall(exact), got.results[0].Plan)
 	}
 	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, repeated("more", 1, pipeline.SpaceModel, questions[0]))}})
 	likeTheScan(t, x.View(), questions, "")

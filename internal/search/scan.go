@@ -16,7 +16,7 @@ const (
 	scanTask           = 16_384 // rows a goroutine takes at a time
 	prefetchDistance   = 3      // rows prefetched while one is scored
 	minParallelVectors = 50_000 // vectors worth more than one goroutine: ~1 ms of scanning
-	maxExactVectors    = 40_000 // up to this many vectors, all are compared and a second pass proves the result exact
+	maxExactVectors    = 40_000 // a flat scan of up to this many vectors proves its result exact by a second pass
 )
 
 // Scanners is an allowance of extra goroutines for large scans, shared by all indexes of a node. A

@@ -79,13 +79,21 @@ func TestP4_EachRowIsFoundByItsCode(t *testing.T) {
 }
 
 func TestP4_ASearchReadsMoreWhereClustersSayLess(t *testing.T) {
-	const n = 26_000 // enough for groups of centres
+	const n = 26_000 // enough for groups of centres; twice that is too many to read all
 	read := func(topics int) int {
 		rows := drawn(n, 128, topics)
-		return shortlist(t, queryOf(rows, 77), Build(rows, never), 100).Read
+		q, set := queryOf(rows, 77), Build(rows, never)
+		if got := shortlist(t, q, set, 100).Read; got != n {
+			t.Errorf("%d of only %d codes were read", got, n)
+		}
+		list, err := q.Search(t.Context(), slices.Repeat([]Part{{Set: set, Allowed: n}}, 2), 200)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return list.Read
 	}
-	if clustered, scattered := read(100), read(n); clustered > n/2 || scattered < 2*clustered {
-		t.Errorf("of %d codes, %d were read with topics and %d without", n, clustered, scattered)
+	if clustered, scattered := read(100), read(n); clustered > n || scattered < 2*clustered {
+		t.Errorf("of %d codes, %d were read with topics and %d without", 2*n, clustered, scattered)
 	}
 }
 

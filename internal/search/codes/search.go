@@ -19,6 +19,10 @@ const (
 	radiusWeight   = 0.25  // weight of a cluster's radius in its rank
 )
 
+// maxRowsReadWhole is the size up to which a search reads all clusters. That costs little more than
+// the rounds do, and misses no neighbour in a distant cluster.
+const maxRowsReadWhole = 40_000
+
 // Part is one of the sets that are searched together.
 type Part struct {
 	Set     *Set
@@ -45,11 +49,7 @@ type Shortlist struct {
 func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, error) {
 	s := search{query: q, parts: parts, best: make(heap, 0, n), seen: make([]Candidate, 0, 4*n), floor: float32(math.Inf(-1))}
 	clusters, order := q.rank(parts)
-	allowed := 0
-	for _, p := range parts {
-		allowed += p.Allowed
-	}
-	for goal := firstRound * math.Sqrt(float64(allowed)); len(order) > 0; goal = growth * float64(s.allowed) {
+	for goal := firstGoal(parts); len(order) > 0; goal = growth * float64(s.allowed) {
 		if err := ctx.Err(); err != nil {
 			return Shortlist{}, err
 		}
@@ -62,6 +62,18 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 		}
 	}
 	return Shortlist{Candidates: s.candidates(), Read: s.read, Visited: len(clusters) - len(order), Clusters: len(clusters)}, nil
+}
+
+// firstGoal returns how many allowed rows the first round reads.
+func firstGoal(parts []Part) float64 {
+	rows, allowed := 0, 0
+	for _, p := range parts {
+		rows, allowed = rows+p.Set.rows.len(), allowed+p.Allowed
+	}
+	if rows <= maxRowsReadWhole {
+		return math.Inf(1)
+	}
+	return firstRound * math.Sqrt(float64(allowed))
 }
 
 // cluster is a cluster of a part, with the dot product of its centre and the query.
