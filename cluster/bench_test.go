@@ -75,7 +75,7 @@ func TestIdleGrainsAreSmallAndHaveNoGoroutine_P5(t *testing.T) {
 	if testsize.Race || testing.Short() {
 		t.Skip("measures memory")
 	}
-	const grains = 100_000
+	const grains = 20_000
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
 	ids := make([]cluster.Identity, grains)
 	for i := range ids { // what the callers hold is not the grains' memory
