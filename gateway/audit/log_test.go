@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
 )
@@ -334,6 +335,7 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 }
 
 func TestI1_WriteCutAtAnyByteLosesNothingThatWasAcknowledged(t *testing.T) {
+	testsize.Large(t)
 	whole := int64(len(appendFrame(nil, clean(call("acme", 100)))))
 	for cut := int64(1); cut <= whole; cut += 7 {
 		s, dir := newStore(t), t.TempDir()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/storagetest"
 )
 
@@ -96,6 +97,7 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 
 // Only what is deleted makes room here: nobody touches the filler.
 func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
+	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 64<<20, func(dir string) {
 		f := newFull(t, dir, 16) // some 17 MB
 		check(t, f.change())
@@ -113,6 +115,7 @@ func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 }
 
 func TestAStoreOpensOnAFullDisk(t *testing.T) {
+	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
 		f := newFull(t, dir, 4)
 		for _, crash := range []bool{false, true, false} {
@@ -139,6 +142,7 @@ func TestAStoreOpensOnAFullDisk(t *testing.T) {
 
 // The audit of reads takes what there is, but not the last of it.
 func TestTheLastRoomIsForDeletions(t *testing.T) {
+	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
 		f := newFull(t, dir, 4)
 		var err error

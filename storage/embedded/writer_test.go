@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // openQuiet opens a store whose collector has ended: nothing but the test writes.
@@ -243,6 +244,7 @@ func TestLogStaysBoundedWhileWritesGoOn(t *testing.T) {
 }
 
 func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
+	testsize.Large(t)
 	dir := t.TempDir()
 	s := openAt(t, dir, nil)
 	s.writer.folder.stop()

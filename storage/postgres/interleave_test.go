@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // The old owner writes, the new one takes over and replays. Both do it in open
@@ -209,6 +210,7 @@ func unsafeWrites() []fencedWrite {
 }
 
 func TestINV1_NoStaleWriteBecomesVisibleAfterTheNewOwnerHasReplayed(t *testing.T) {
+	testsize.Large(t)
 	s := openPatient(t, shared.Database(t), patience)
 	v := startCluster(t, s, "old", "new")
 	for _, way := range []struct {

@@ -14,6 +14,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // The statements of this package against the functions of cluster/protocol that
@@ -67,11 +68,9 @@ type history struct {
 }
 
 func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
+	testsize.Large(t)
 	s := openPatient(t, shared.Database(t), patience, func(c *Config) { c.LeaseTTL = modelTTL })
-	histories, steps := 30, 250
-	if testing.Short() {
-		histories = 6
-	}
+	const histories, steps = 30, 250
 	seen := map[string]int{}
 	base := rand.Uint64()
 	for n := range histories {

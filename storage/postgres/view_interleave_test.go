@@ -14,6 +14,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // A change of the view is played against what depends on the view, in every
@@ -45,6 +46,7 @@ func dependents() []dependent {
 }
 
 func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
+	testsize.Large(t)
 	for _, d := range dependents() {
 		all := orders(d.a, d.b)
 		t.Run(d.name, func(t *testing.T) {
