@@ -7,6 +7,7 @@ package suggest
 
 import (
 	"cmp"
+	"encoding/binary"
 	"iter"
 	"slices"
 	"sort"
@@ -64,39 +65,84 @@ const firstWord = "^"
 
 // Build indexes entries. The entries of one phrase keep their order.
 func Build(entries []Entry) *Dictionary {
-	order := make([]uint32, len(entries))
-	for i := range order {
-		order[i] = uint32(i)
-	}
-	slices.SortFunc(order, func(a, b uint32) int { return cmp.Or(CompareKeys(entries[a].Key, entries[b].Key), cmp.Compare(a, b)) })
-	d := &Dictionary{entries: make([]Entry, len(entries))}
-	postings := make(map[string][]uint32)
-	for i, from := range order {
-		d.entries[i] = entries[from]
+	d := &Dictionary{entries: inRankOrder(entries)}
+	for i := range d.entries {
 		if i > 0 && d.entries[i].Key == d.entries[i-1].Key {
 			d.entries[i].Key = d.entries[i-1].Key // frees the duplicate
-			continue
+		} else {
+			d.phrases = append(d.phrases, uint32(i))
 		}
-		phrase := uint32(len(d.phrases))
-		d.phrases = append(d.phrases, uint32(i))
-		words := strings.Split(d.entries[i].Key, " ")
-		for _, word := range append(words, firstWord+words[0]) {
-			if list := postings[word]; len(list) == 0 || list[len(list)-1] != phrase {
-				postings[word] = append(list, phrase)
+	}
+	d.indexWords()
+	d.phrases = append(d.phrases, uint32(len(entries)))
+	return d
+}
+
+// inRankOrder returns a sorted copy of entries. Most comparisons need only a key's length and first
+// bytes, which are packed into numbers to avoid a cache miss for each key.
+func inRankOrder(entries []Entry) []Entry {
+	type packed struct {
+		head, next uint64
+		at         uint32
+	}
+	order := make([]packed, len(entries))
+	for i := range entries {
+		var b [16]byte
+		binary.BigEndian.PutUint32(b[:], uint32(len(entries[i].Key)))
+		copy(b[4:], entries[i].Key)
+		order[i] = packed{binary.BigEndian.Uint64(b[:]), binary.BigEndian.Uint64(b[8:]), uint32(i)}
+	}
+	slices.SortFunc(order, func(a, b packed) int {
+		switch {
+		case a.head != b.head:
+			return cmp.Compare(a.head, b.head)
+		case a.next != b.next:
+			return cmp.Compare(a.next, b.next)
+		}
+		return cmp.Or(strings.Compare(entries[a.at].Key, entries[b.at].Key), cmp.Compare(a.at, b.at))
+	})
+	sorted := make([]Entry, len(entries))
+	for i, p := range order {
+		sorted[i] = entries[p.at]
+	}
+	return sorted
+}
+
+// indexWords builds the lists of phrases, with one map lookup for each word of a phrase.
+func (d *Dictionary) indexWords() {
+	type wordLists struct{ anywhere, leading []uint32 }
+	byWord := make(map[string]*wordLists)
+	for phrase, first := range d.phrases {
+		leads := true
+		for word := range strings.SplitSeq(d.entries[first].Key, " ") {
+			l := byWord[word]
+			if l == nil {
+				l = new(wordLists)
+				byWord[word] = l
+			}
+			if n := len(l.anywhere); n == 0 || l.anywhere[n-1] != uint32(phrase) {
+				l.anywhere = append(l.anywhere, uint32(phrase))
+			}
+			if leads {
+				l.leading, leads = append(l.leading, uint32(phrase)), false
 			}
 		}
 	}
-	d.phrases = append(d.phrases, uint32(len(entries)))
-	for word := range postings {
-		d.words = append(d.words, word)
+	for word, l := range byWord {
+		if d.words = append(d.words, word); l.leading != nil {
+			d.words = append(d.words, firstWord+word)
+		}
 	}
 	slices.Sort(d.words)
 	d.lists = make([]uint32, 1, len(d.words)+1)
 	for _, word := range d.words {
-		d.postings = append(d.postings, postings[word]...)
+		if rest, ok := strings.CutPrefix(word, firstWord); ok {
+			d.postings = append(d.postings, byWord[rest].leading...)
+		} else {
+			d.postings = append(d.postings, byWord[word].anywhere...)
+		}
 		d.lists = append(d.lists, uint32(len(d.postings)))
 	}
-	return d
 }
 
 // Bytes estimates the memory of the dictionary, without the texts, which it shares.
