@@ -53,7 +53,7 @@ func compactedAccessesAreListed(t *testing.T, s *suite) {
 		}
 	}
 	for i := range 32 {
-		q := journal.AccessQuery{Tenant: []string{"", "acme"}[r.IntN(2)], NewestFirst: i%2 == 0, Limit: 5 + r.IntN(30)}
+		q := journal.AccessQuery{Tenant: []string{"", "acme"}[r.IntN(2)], NewestFirst: i%2 == 0, Limit: 10 + r.IntN(40)}
 		if i&2 != 0 {
 			q.Principal = "u1"
 		}

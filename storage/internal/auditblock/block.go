@@ -168,6 +168,7 @@ type decoder struct {
 	records    []journal.Access
 	prev, last []byte // hashes
 
+	inflater  io.Reader
 	inflated  bytes.Buffer
 	rest      []byte // of inflated
 	malformed bool
@@ -209,8 +210,11 @@ func (d *decoder) inflate(data []byte) bool {
 	d.prev, data = data[2:2+int(data[1])], data[2+int(data[1]):]
 	d.last, data = data[:journal.HashSize], data[journal.HashSize:]
 	compressed := bytes.NewReader(data)
+	if r, ok := d.inflater.(flate.Resetter); !ok || r.Reset(compressed, nil) != nil {
+		d.inflater = flate.NewReader(compressed)
+	}
 	d.inflated.Reset()
-	n, err := d.inflated.ReadFrom(io.LimitReader(flate.NewReader(compressed), maxInflated))
+	n, err := d.inflated.ReadFrom(io.LimitReader(d.inflater, maxInflated))
 	d.rest, d.malformed = d.inflated.Bytes(), false
 	return err == nil && n < maxInflated && compressed.Len() == 0
 }
