@@ -177,7 +177,7 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) 
 	}
 	return collect(ctx, s.commits.of(tenant), readUsage+`(
 		SELECT * FROM usage_days WHERE tenant = $3 AND day BETWEEN $1 AND $2 ORDER BY day, part) AS u GROUP BY day ORDER BY day`,
-		 []any{int32(from), int32(to), tenant}, scan)
+		[]any{int32(from), int32(to), tenant}, scan)
 }
 
 // EndUsage implements journal.UsageStore. It moves rows from the tenant to nobody, which the
