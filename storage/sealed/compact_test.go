@@ -134,10 +134,10 @@ func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
 func BenchmarkTenHits(b *testing.B) {
 	const docs, each = 500, 50
 	s := onFolder(b).open(b)
-	f, scope := acquire(b, s, grain("acme", "kb")), journal.Scope{Tenant: "acme", UID: strings.Repeat("u", 36)}
+	f, scope := acquire(b, s, grain("acme", "kb")), journal.Scope{Tenant: "acme", UID: shortKeysUID}
 	attempts := make([]string, docs)
 	for i := range attempts {
-		attempts[i] = fmt.Sprintf("%036d", i)
+		attempts[i] = fmt.Sprintf("%011d", i)
 		chunks, _ := passages(i*each, each)
 		check(b, s.PutChunks(b.Context(), f, journal.Attempt{Scope: scope, Document: "d", ID: attempts[i]}, chunks))
 	}
