@@ -143,6 +143,7 @@ func (w *world) comparableFields(fields map[string]any) map[string]any {
 			out[name] = "TOKEN"
 		case name == "envelope":
 			out[name] = "SIGNED"
+		case name == "value" && fields["debug"] != nil: // the same error detail in binary, with its map in random order
 		case name == "steps": // whether a query's embedding was cached depends on timing
 			out[name] = slices.DeleteFunc(w.comparable(value).([]any), func(s any) bool { return s.(map[string]any)["name"] == "embed" })
 		case !incomparable.MatchString(name):
