@@ -2,7 +2,7 @@
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
 # print the format that benchstat reads; cmd/internal/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup bucket store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,7 +25,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup bucket store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -48,6 +48,17 @@ lancedb() {
 		python=
 	fi
 	"$bench" lancedb -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -python "$python"
+}
+
+# bucket needs an rclone that can serve S3. make test installs one.
+bucket() {
+	local rclone=${GRANARY_TEST_RCLONE:-build/rclone/bin/rclone} mb=500
+	if [ ! -x "$rclone" ]; then
+		echo "bench: the bucket is left out; set GRANARY_TEST_RCLONE to an rclone program" >&2
+		return 0
+	fi
+	[ -z "${BENCH_LARGE:-}" ] || mb=5000
+	"$bench" bucket -granary "$granary" -rclone "$rclone" -mb "$mb"
 }
 
 # onnx needs Python with pip, and the model hub, unless GRANARY_BENCH_PYTHON has what it takes.
@@ -94,6 +105,7 @@ part p13 "$bench" permissions -granary "$granary"
 part browse gobench "100,000 documents with 4 headings and 4 metadata keys each; without the gateway" ./internal/search '^BenchmarkL5_Browse$' 500x
 part footprint "$bench" footprint -granary "$granary" -docs "${GRANARY_BENCH_DOCS:-}"
 part footprint "$bench" audit -granary "$granary"
+part bucket bucket
 part backup "$bench" backup -granary "$granary" -chunks 100000
 part store gobench "encrypted beside plain, embedded store, in turns; ratio = plain time / sealed time" ./storage/sealed '^BenchmarkSealed(Append|Activate)$' "$store_time"
 part store gobench "encrypted beside plain, embedded store; 2,000 chunks with vectors, blobs of 8 MiB, an index of 16 MiB" ./storage/sealed '^BenchmarkSealed(Chunks|Blobs|Index)$' "$bulk_time"

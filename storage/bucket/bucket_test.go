@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -62,6 +63,20 @@ func TestO3_OnlyErasureOrTimeRemovesAnObject(t *testing.T) {
 		w.must(w.purge())
 		w.expectObjects(1)
 		w.expectBytes(w.openBlob(second), large)
+	})
+}
+
+func TestO3_PartsOfUploadsExpireBeforeReplacedFiles(t *testing.T) {
+	onEachStore(t, func(w *world) {
+		part, err := w.tryPut(large)
+		w.must(err)
+		w.delete(part)
+		w.delete(w.put(large))
+		_, err = w.inner.RecordOrphans(w.Context(), "original", []string{uuid.NewString()})
+		list, err1 := w.inner.ExpiredObjects(w.Context(), "original", 24*time.Hour, 0, 10)
+		if w.must(err, err1); len(list) != 1 || list[0].Blob != part {
+			w.Errorf("expired: %+v, want only blob %s", list, part)
+		}
 	})
 }
 
@@ -273,6 +288,12 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreToldApart(t *testing.T) {
 	w.expectError("a read of a lost object", err, journal.ErrCorrupt)
 	if p := w.move(false); p.Damaged != 1 {
 		t.Errorf("the move of a lost object: %+v", p)
+	}
+	out, err := backup.NewWriter(io.Discard, backup.Header{})
+	w.must(err)
+	out.OpenPointer = func(part []byte) (io.ReadCloser, error) { return w.bucket.OpenPointer(t.Context(), part) }
+	if w.must(w.inner.(*embedded.Store).Backup(t.Context(), out)); w.bucket.Stats().LostObjects != 3 {
+		t.Errorf("a read, a move and a backup of a lost object: %+v", w.bucket.Stats())
 	}
 
 	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {

@@ -70,7 +70,8 @@ func (s *Store) OpenSealedBlob(ctx context.Context, tenant, id string) (io.ReadC
 	}}, b.info, b.note, nil
 }
 
-// OpenPointer is for backup.Writer. It returns nil if part is no pointer.
+// OpenPointer is for backup.Writer. It returns nil if part is no pointer. A lost object must not prevent
+// the backup of everything else, so its blob is backed up as damaged.
 func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, error) {
 	if !isPointer(part) {
 		return nil, nil
@@ -80,7 +81,10 @@ func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, er
 		return nil, err
 	}
 	r := &resumingReader{reopen: func() (io.ReadCloser, error) { return s.openObject(ctx, o) }}
-	if r.ReadCloser, err = r.reopen(); err != nil {
+	if r.ReadCloser, err = r.reopen(); errors.Is(err, journal.ErrCorrupt) {
+		return io.NopCloser(bytes.NewReader([]byte{0})), nil
+	}
+	if err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -101,7 +105,7 @@ func (s *Store) openObject(ctx context.Context, o journal.Object) (io.ReadCloser
 	switch {
 	case err == nil:
 		_ = body.Close() // read-only
-		return nil, fmt.Errorf("%w: object %s has %d bytes instead of %d", journal.ErrCorrupt, s.cfg.Client.URL(keyOf(o)), size, o.Size)
+		return nil, s.reportLost(o, fmt.Errorf("it has %d bytes instead of %d", size, o.Size))
 	case !s3.IsNotFound(err):
 		return nil, storeError(ctx, err)
 	}
@@ -113,9 +117,14 @@ func (s *Store) explainMissing(ctx context.Context, o journal.Object) error {
 	if err := errors.Join(s.checkNotErased(ctx, o), s.checkMarker(ctx, o.Namespace)); err != nil {
 		return err
 	}
+	return s.reportLost(o, journal.ErrNotFound)
+}
+
+func (s *Store) reportLost(o journal.Object, cause error) error {
 	url := s.cfg.Client.URL(keyOf(o))
-	s.cfg.Logger.Error("an object is missing from the bucket", "object", url)
-	return fmt.Errorf("%w: %w: object %s", journal.ErrCorrupt, journal.ErrNotFound, url)
+	s.lost.Add(1)
+	s.cfg.Logger.Error("a source file in the bucket is missing or damaged", "object", url, "error", cause)
+	return fmt.Errorf("%w: object %s: %w", journal.ErrCorrupt, url, cause)
 }
 
 func (s *Store) checkNotErased(ctx context.Context, o journal.Object) error {

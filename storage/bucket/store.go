@@ -63,8 +63,8 @@ type Store struct {
 	checked   atomic.Bool    // the bucket has passed the check, and is the one that the database refers to
 	rewriting [64]sync.Mutex // by blob: a move and a re-encryption exclude each other
 
-	available                                    atomic.Bool
-	uploaded, downloaded, removed, sweepFailures atomic.Int64
+	available                                          atomic.Bool
+	uploaded, downloaded, removed, lost, sweepFailures atomic.Int64
 }
 
 // New decorates a store. Closing the result closes inner.
@@ -83,14 +83,14 @@ func (s *Store) ReceivesUploads() bool {
 
 // Stats are a store's gauges and counters.
 type Stats struct {
-	Available                      bool // as of the last check
-	UploadedBytes, DownloadedBytes int64
-	RemovedObjects, SweepFailures  int64
+	Available                                  bool // as of the last check
+	UploadedBytes, DownloadedBytes             int64
+	RemovedObjects, LostObjects, SweepFailures int64
 }
 
 // Stats returns the current values.
 func (s *Store) Stats() Stats {
-	return Stats{s.available.Load(), s.uploaded.Load(), s.downloaded.Load(), s.removed.Load(), s.sweepFailures.Load()}
+	return Stats{s.available.Load(), s.uploaded.Load(), s.downloaded.Load(), s.removed.Load(), s.lost.Load(), s.sweepFailures.Load()}
 }
 
 func (s *Store) lockBlob(id string) (unlock func()) {

@@ -23,6 +23,9 @@ const (
 	listEvery = 24 * time.Hour
 	// uploadTimeout is the age at which an upload counts as interrupted.
 	uploadTimeout = 24 * time.Hour
+	// keepUnclaimed replaces KeepDeleted for blobs that no grain claimed. Most are the parts of an
+	// upload, which would otherwise double the storage of everything recent.
+	keepUnclaimed = time.Hour
 	// removeBatch objects are removed at a time, with removeConcurrency requests in flight.
 	removeBatch       = 128
 	removeConcurrency = 16
@@ -155,7 +158,7 @@ func (w *sweep) abortUploads(ctx context.Context, namespace string) error {
 
 func (w *sweep) removeExpired(ctx context.Context, namespace string) error {
 	for {
-		list, err := w.s.ExpiredObjects(ctx, namespace, w.keep, removeBatch)
+		list, err := w.s.ExpiredObjects(ctx, namespace, w.keep, min(w.keep, keepUnclaimed), removeBatch)
 		if err != nil || len(list) == 0 {
 			return err
 		}

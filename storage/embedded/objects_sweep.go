@@ -15,8 +15,13 @@ func (s *Store) ErasableObjects(ctx context.Context, id journal.Identity, limit 
 }
 
 // ExpiredObjects implements journal.ObjectStore.
-func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age time.Duration, limit int) ([]journal.Object, error) {
-	return s.deletedObjects(ctx, `WHERE namespace = ?1 AND state = 2 AND changed <= ?2 LIMIT ?3`, namespace, micros(s.now().Add(-age)), limit)
+func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]journal.Object, error) {
+	list, err := s.deletedObjects(ctx, `WHERE namespace = ?1 AND state = 2 AND changed <= ?2 LIMIT ?3`, namespace, micros(s.now().Add(-age)), limit)
+	if err != nil || len(list) > 0 {
+		return list, err
+	}
+	return s.deletedObjects(ctx, `INDEXED BY objects_erasable WHERE state = 2 AND owner_id = '' AND blob <> '' AND namespace = ?1 AND changed <= ?2 LIMIT ?3`,
+		namespace, micros(s.now().Add(-unclaimedAge)), limit)
 }
 
 // deletedObjects lists deleted objects if no backup needs them. A backup pins before its snapshot, so

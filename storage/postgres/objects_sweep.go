@@ -10,10 +10,13 @@ import (
 )
 
 // ExpiredObjects implements journal.ObjectStore.
-func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age time.Duration, limit int) ([]journal.Object, error) {
+func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]journal.Object, error) {
 	list, err := collect(ctx, s.across(forObjects), `
-		SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $3`,
-		[]any{namespace, age, limit}, scanObject)
+		(SELECT `+objectColumns+` FROM objects WHERE namespace = $1 AND state = 2 AND changed <= now() - $2::interval ORDER BY changed LIMIT $4)
+		UNION ALL
+		(SELECT `+objectColumns+` FROM objects WHERE state = 2 AND owner_id = '' AND blob <> ''
+			AND namespace = $1 AND changed > now() - $2::interval AND changed <= now() - $3::interval ORDER BY tenant LIMIT $4)
+		LIMIT $4`, []any{namespace, age, unclaimedAge, limit}, scanObject)
 	return s.unlessBackingUp(ctx, list, err)
 }
 

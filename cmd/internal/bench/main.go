@@ -11,6 +11,7 @@
 //	lancedb    P11 CPU time of hybrid search over real documentation, compared with LanceDB
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
 //	cluster    D5  latency of a mixed load on three nodes with many tenants
+//	bucket     O3  source files in a bucket: kills under load, and what stays in PostgreSQL and in memory
 //	backup     O1  time of backups and restores, compared with pg_dump and psql
 //	footprint  O3  bytes that a text takes in PostgreSQL and its write-ahead log
 //	audit      O3  bytes of audit log that a search takes in PostgreSQL
@@ -56,10 +57,10 @@ func run(ctx context.Context, args []string) error {
 	modes := map[string]func(context.Context, []string) error{
 		"ingest": measureIngest, "idle": idle, "placement": placement, "scale": scale,
 		"failover": failover, "quota": quota, "engine": engine, "backup": measureBackup, "lancedb": lancedb, "permissions": permissions,
-		"footprint": footprint, "audit": measureAudit, "cluster": measureCluster,
+		"footprint": footprint, "audit": measureAudit, "bucket": measureBucket, "cluster": measureCluster,
 	}
 	if len(args) == 0 || modes[args[0]] == nil {
-		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|permissions|cluster|backup|footprint|audit [flags]")
+		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|permissions|cluster|backup|bucket|footprint|audit [flags]")
 	}
 	return modes[args[0]](ctx, args[1:])
 }

@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/s3/s3test"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -101,7 +102,9 @@ var metricName = regexp.MustCompile(`\b(?:granary|go|process)_[a-z0-9_]+`)
 // whatANodeShows scrapes a node of a cluster on which every series has a value.
 func whatANodeShows(t *testing.T) nodetest.Scrape {
 	t.Helper()
+	bucket := bucketSettings(t, s3test.Start(t))
 	n := nodetest.StartCluster(t, pg.Database(t), 1, func(cfg *node.Config) {
+		cfg.Bucket = bucket
 		cfg.Metrics.Tenants, cfg.Backup.Directory = []string{"dev"}, t.TempDir()
 		secured(development(t, "n1"))(cfg)
 	}).Nodes[0]

@@ -28,10 +28,15 @@ type bucketWorld struct {
 	client *s3.Client
 }
 
-func (w bucketWorld) configureBucket(c *node.Config) {
-	c.Bucket = node.BucketConfig{URL: w.server.URL, Name: s3test.Bucket, MinBytes: 4096,
-		AccessKeyIDFile: w.writeFile([]byte("test-key")), SecretAccessKeyFile: w.writeFile([]byte("secret"))}
+func bucketSettings(t *testing.T, server *s3test.Server) node.BucketConfig {
+	key := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(key, []byte("unchecked"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return node.BucketConfig{URL: server.URL, Name: s3test.Bucket, MinBytes: 4096, AccessKeyIDFile: key, SecretAccessKeyFile: key}
 }
+
+func (w bucketWorld) configureBucket(c *node.Config) { c.Bucket = bucketSettings(w.T, w.server) }
 
 // expectOutput runs the command line as the operator of s.
 func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...string) {

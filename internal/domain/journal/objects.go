@@ -78,9 +78,9 @@ type ObjectStore interface {
 	// ErasableObjects lists up to limit deleted objects of the grain, and of the tenant's unclaimed
 	// blobs. If there are any, it fails with ErrBackupRunning during a backup.
 	ErasableObjects(ctx context.Context, id Identity, limit int) ([]Object, error)
-	// ExpiredObjects lists up to limit objects of a namespace that were deleted at least age ago. It
-	// fails like ErasableObjects.
-	ExpiredObjects(ctx context.Context, namespace string, age time.Duration, limit int) ([]Object, error)
+	// ExpiredObjects lists up to limit objects of a namespace that were deleted at least age ago, or
+	// unclaimedAge ago if no grain had claimed their blob. It fails like ErasableObjects.
+	ExpiredObjects(ctx context.Context, namespace string, age, unclaimedAge time.Duration, limit int) ([]Object, error)
 	// ForgetObjects removes the records of deleted objects that are gone from the bucket.
 	ForgetObjects(ctx context.Context, list []Object) error
 	// AbandonUploads abandons the uploads of a namespace that began at least age ago.

@@ -1,0 +1,228 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"granary.dev/granary/client"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+const (
+	rcloneKey = "bench-key"
+	// faultPDF is the size of the PDFs that are uploaded during faults.
+	faultPDF = 600_000
+)
+
+// rcloneServer serves a directory as S3, at the same address after each start.
+type rcloneServer struct {
+	program, dir, address string
+	cmd                   *exec.Cmd
+}
+
+func (s *rcloneServer) url() string { return "http://" + s.address }
+
+func (s *rcloneServer) start(ctx context.Context) (err error) {
+	if s.address == "" {
+		s.address, err = freeAddress(ctx)
+	}
+	cmd := exec.CommandContext(ctx, s.program, "serve", "s3", s.dir, "--addr", s.address, "--auth-key", rcloneKey+","+rcloneKey, "--config", "", "--etag-hash", "")
+	cmd.SysProcAttr, cmd.Env = childAttributes(), []string{"HOME=" + s.dir}
+	if err := errors.Join(err, os.MkdirAll(filepath.Join(s.dir, "granary"), 0o700), cmd.Start()); err != nil {
+		return err
+	}
+	s.cmd = cmd
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	for ; err == nil; err = pause(ctx, pollEvery) {
+		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.address); err == nil {
+			return conn.Close()
+		}
+	}
+	return err
+}
+
+func (s *rcloneServer) kill() {
+	if s.cmd != nil {
+		_, _ = s.cmd.Process.Kill(), s.cmd.Wait() // reports the signal
+		s.cmd = nil
+	}
+}
+
+// objects counts the files on its disk, except markers.
+func (s *rcloneServer) objects() (n int, err error) {
+	err = filepath.WalkDir(filepath.Join(s.dir, "granary"), func(_ string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && d.Name() != "marker" {
+			n++
+		}
+		return err
+	})
+	return n, err
+}
+
+// faultLoad uploads and searches while the bucket is killed.
+type faultLoad struct {
+	*bucketRig
+	started, acknowledged, refused, searches atomic.Int64
+	over                                     atomic.Bool
+}
+
+func (r *bucketRig) measureFaults(ctx context.Context, kills int) error {
+	l := &faultLoad{bucketRig: r}
+	docs, err := r.documents()
+	if err == nil {
+		err = errors.Join(l.upload(ctx, docs), r.server.awaitReady(ctx, 1))
+	}
+	if err != nil {
+		return err
+	}
+	g, running := errgroup.WithContext(ctx)
+	search := func() error {
+		l.searches.Add(1)
+		query := &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: fmt.Sprint("barley ", l.searches.Load())}
+		return r.server.post(running, "SearchService/Search", query, io.Discard) // one attempt
+	}
+	upload := func() error { return l.upload(running, docs) }
+	for _, call := range []func() error{upload, upload, upload, search} {
+		g.Go(func() (err error) {
+			for ; err == nil && !l.over.Load(); err = errors.Join(err, pause(running, 100*time.Millisecond)) {
+				err = call()
+			}
+			return err
+		})
+	}
+	err = l.killBucket(ctx, running, kills)
+	l.over.Store(true)
+	if err := errors.Join(g.Wait(), err); err != nil {
+		return err
+	}
+	if err := errors.Join(r.server.awaitReady(ctx, int(l.acknowledged.Load())), r.killNode(ctx)); err != nil {
+		return err
+	}
+	return l.report(ctx, kills)
+}
+
+// upload adds one document. Any refusal but the bucket's is an error.
+func (l *faultLoad) upload(ctx context.Context, docs granaryv1connect.DocumentServiceClient) error {
+	for n := int(l.started.Add(1)); ; l.refused.Add(1) {
+		err := uploadPDF(ctx, docs, n, faultPDF)
+		if err == nil {
+			l.acknowledged.Add(1)
+		}
+		if client.Reason(err) != kb.ReasonBucketUnavailable || pause(ctx, 300*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+// killBucket waits for new documents before each kill, and for a refused upload before each restart.
+func (l *faultLoad) killBucket(ctx, running context.Context, kills int) (err error) {
+	await := func(counter *atomic.Int64, more int64) (err error) {
+		for goal := counter.Load() + more; err == nil && counter.Load() < goal; {
+			err = pause(running, 10*time.Millisecond)
+		}
+		return err
+	}
+	for i := 0; err == nil && i < kills; i++ {
+		err = errors.Join(await(&l.acknowledged, 5), pause(running, rand.N(200*time.Millisecond)))
+		l.store.kill()
+		err = errors.Join(err, await(&l.refused, 1), l.store.start(ctx))
+		note("kill %d of %d", i+1, kills)
+	}
+	return err
+}
+
+// killNode kills the node after the bucket has stored an object, and again after it has stored the first
+// part of one. The node never gets the bucket's answer.
+func (r *bucketRig) killNode(ctx context.Context) error {
+	var victim atomic.Pointer[os.Process]
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.store.address})
+	proxy.ModifyResponse = func(res *http.Response) error {
+		if res.StatusCode == http.StatusOK && res.Request.ContentLength > faultPDF {
+			return victim.Load().Kill()
+		}
+		return nil
+	}
+	front := httptest.NewServer(proxy)
+	defer front.Close()
+	for _, size := range []int{faultPDF, 20e6} {
+		err := r.restart(ctx, front.URL)
+		docs, dialErr := r.documents()
+		if err := errors.Join(err, dialErr); err != nil {
+			return err
+		}
+		if victim.Store(r.server.cmd.Process); uploadPDF(ctx, docs, 0, size) == nil {
+			return errors.New("an upload was acknowledged by a node that should have been killed")
+		}
+	}
+	return r.restart(ctx, r.store.url())
+}
+
+// report sweeps the bucket, and compares its files and each download with what was acknowledged.
+func (l *faultLoad) report(ctx context.Context, kills int) error {
+	acknowledged, lost := int(l.acknowledged.Load()), 0
+	before, err := l.store.objects()
+	sweep := exec.CommandContext(ctx, l.server.granary, "cluster", "bucket", "sweep", "--now", "--server", "http://"+l.server.address,
+		"--token-file", filepath.Join(l.server.dir, "dev-operator-token"))
+	sweep.Stdout, sweep.Stderr = os.Stderr, os.Stderr
+	err = errors.Join(err, sweep.Run())
+	after, countErr := l.store.objects()
+	docs, dialErr := l.documents()
+	bucket, clientErr := l.store.client()
+	if err := errors.Join(err, countErr, dialErr, clientErr); err != nil {
+		return err
+	}
+	defer bucket.Close()
+	uploads, err := bucket.Uploads(ctx, "")
+	for n := 1; n <= acknowledged; n++ {
+		if data, err := download(ctx, docs, n); err != nil || !bytes.Equal(data, largePDF(n, faultPDF)) {
+			lost++
+			note("document %d is lost: %v", n, err)
+		}
+	}
+	orphans := after - acknowledged + len(uploads)
+	row(fmt.Sprintf("O3: the bucket killed %d times under load, and a node twice between upload and commit", kills),
+		fmt.Sprintf("%d of %d acknowledged documents lost, %d orphans after the sweep (%d before)", lost, acknowledged, orphans, before-acknowledged), "0 and 0", "",
+		fmt.Sprintf("rclone, PostgreSQL; %d uploads were refused and retried, and none of %d searches failed", l.refused.Load(), l.searches.Load()))
+	if lost != 0 || orphans != 0 {
+		err = errors.Join(err, errors.New("documents were lost, or orphans are left"))
+	}
+	return err
+}
+
+func download(ctx context.Context, docs granaryv1connect.DocumentServiceClient, n int) (data []byte, err error) {
+	stream, err := docs.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: fmt.Sprint("knowledgeBases/kb/documents/d", n)})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = stream.Close() }() // read-only
+	for {
+		part, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			return data, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		data = append(data, part.GetData()...)
+	}
+}
