@@ -24,3 +24,10 @@ redis:
 qdrant:
   url: http://qdrant:6334
   api_key_file: /etc/granary/keys/qdrant-key
+# Source files are stored in PostgreSQL. To use an S3-compatible bucket, fill this in, and put its key
+# into secrets/nodes. See docs/guides/object-storage.md.
+# bucket:
+#   url: https://s3.eu-central-1.amazonaws.com
+#   name: my-bucket
+#   access_key_id_file: /etc/granary/keys/bucket-key-id
+#   secret_access_key_file: /etc/granary/keys/bucket-secret

@@ -108,6 +108,15 @@ groups:
           summary: "Encryption or decryption failed on {{ $labels.instance }}: {{ $labels.cause }}."
           runbook_url: docs/runbooks/encryption-failed.md
 
+      - alert: GranaryBucketFailing
+        expr: granary_bucket_available == 0 or increase(granary_bucket_lost_objects_total[1h]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the bucket, or has found a source file missing."
+          runbook_url: docs/runbooks/bucket-failing.md
+
       - alert: GranaryBackupStale
         expr: granary_backup_age_seconds > 2 * granary_backup_interval_seconds
         for: 30m

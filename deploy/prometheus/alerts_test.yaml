@@ -185,6 +185,22 @@ tests:
           - exp_labels: {job: granary, instance: n1, severity: critical}
             exp_annotations: {summary: 'Prometheus cannot scrape n1; no other alert can fire for it.', runbook_url: docs/runbooks/not-scraped.md}
 
+  - name: a bucket that is unavailable, has lost a file, or only restarts
+    interval: 1m
+    input_series:
+      - {series: 'granary_bucket_available{job="granary", instance="n1"}', values: '1x10 0x20'}
+      - {series: 'granary_bucket_lost_objects_total{job="granary", instance="n2"}', values: '0x10 1x20'}
+      - {series: 'granary_bucket_available{job="granary", instance="n3"}', values: '1x17 0x2 1x10'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: GranaryBucketFailing, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GranaryBucketFailing
+        exp_alerts:
+          - exp_labels: {job: granary, instance: n1, severity: warning}
+            exp_annotations: {summary: 'n1 cannot use the bucket, or has found a source file missing.', runbook_url: docs/runbooks/bucket-failing.md}
+          - exp_labels: {job: granary, instance: n2, severity: warning}
+            exp_annotations: {summary: 'n2 cannot use the bucket, or has found a source file missing.', runbook_url: docs/runbooks/bucket-failing.md}
+
   - name: a backup that is late by a whole interval
     interval: 1m
     input_series:

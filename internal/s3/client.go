@@ -25,8 +25,9 @@ import (
 
 const (
 	dialTimeout = 5 * time.Second
-	// idleTimeout ends a request during which no byte moves.
-	idleTimeout = 20 * time.Second
+	// idleTimeout ends a request during which no byte moves. It is not retried, so that the caller
+	// gets the cause before its own deadline.
+	idleTimeout = 15 * time.Second
 	// maxResponse bounds a response that is no object, in bytes.
 	maxResponse = 8 << 20
 	// defaultPartSize is the size of a multipart upload's parts. A smaller object takes one request.
@@ -96,7 +97,8 @@ func New(cfg Config) (*Client, error) {
 	} else {
 		cfg.Breaker.SetProbe(c.probe)
 	}
-	c.cfg.Breaker = cfg.Breaker.WithRules(breaker.Rules{IsFailure: func(err error) bool { return !IsRejection(err) }})
+	c.cfg.Breaker = cfg.Breaker.WithRules(breaker.Rules{IsFailure: func(err error) bool { return !IsRejection(err) },
+		IsRetryable: func(err error) bool { return !errors.Is(err, os.ErrDeadlineExceeded) }})
 	return c, nil
 }
 

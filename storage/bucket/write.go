@@ -27,7 +27,7 @@ type upload struct {
 	object journal.Object
 	head   [headLen]byte
 	to     *s3.Writer
-	sent   bool // the object may exist
+	sent   bool // the bucket has the object
 }
 
 func (s *Store) beginUpload(ctx context.Context, blob journal.BlobRef) (*upload, error) {
@@ -53,10 +53,10 @@ func (u *upload) Write(p []byte) (int, error) {
 
 // finish makes the object durable in the bucket, and returns the pointer to it.
 func (u *upload) finish(ctx context.Context) ([]byte, error) {
-	u.sent = true
 	if err := u.to.Commit(ctx); err != nil {
 		return nil, storeError(ctx, err)
 	}
+	u.sent = true
 	u.s.uploaded.Add(u.object.Size)
 	crashpoint.Here("object uploaded")
 	return encodePointer(u.object, u.head), nil

@@ -19,9 +19,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
-	"granary.dev/granary/client"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -128,10 +128,15 @@ func (l *faultLoad) upload(ctx context.Context, docs granaryv1connect.DocumentSe
 		if err == nil {
 			l.acknowledged.Add(1)
 		}
-		if client.Reason(err) != kb.ReasonBucketUnavailable || pause(ctx, 300*time.Millisecond) != nil {
+		if !isBucketOutage(err) || pause(ctx, 300*time.Millisecond) != nil {
 			return err
 		}
 	}
+}
+
+func isBucketOutage(err error) bool {
+	e, ok := errors.AsType[*connect.Error](err)
+	return ok && e.Code() == connect.CodeUnavailable && e.Message() == kb.BucketUnavailableError().Message
 }
 
 // killBucket waits for new documents before each kill, and for a refused upload before each restart.

@@ -50,7 +50,7 @@ func (o *output) bucketStatus(b *granaryv1.GetBucketResponse) error {
 		uploads = "bucket"
 	}
 	err := o.printf("bucket:     %s\nstate:      %s\nuploads to: %s\nfiles:      %d (%s)\nuploading:  %d\nto delete:  %d\n",
-		dash(oneLine(b.GetLocation())), state, uploads, b.GetObjectCount(), o.bytesText(b.GetObjectBytes()), b.GetUploadingCount(), b.GetDeletedCount())
+		dash(oneLine(b.GetLocation())), state, uploads, b.GetObjectCount(), o2bytes(o, b.GetObjectBytes()), b.GetUploadingCount(), b.GetDeletedCount())
 	if n := b.GetInheritedCount(); n > 0 {
 		err = errors.Join(err, o.printf("inherited:  %d\n", n))
 	}
@@ -85,7 +85,7 @@ back, set bucket.uploads to database on all nodes, so that no new files go to th
 		defer func() { _ = stream.Close() }()
 		describe := func(p *granaryv1.MoveSourcesResponse) string {
 			return fmt.Sprintf("%d of %d files checked, %d moved to the %s (%s)", p.GetCheckedCount(), max(p.GetTotalCount(), p.GetCheckedCount()),
-				p.GetMovedCount(), *to, out.bytesText(p.GetMovedBytes()))
+				p.GetMovedCount(), *to, o2bytes(out, p.GetMovedBytes()))
 		}
 		res, err := followProgress(out, stream.Receive, describe)
 		if err := out.show(res, err, func() error { return out.printf("%s\n", describe(res)) }); err != nil || res.GetDamagedCount() == 0 {
@@ -98,7 +98,7 @@ back, set bucket.uploads to database on all nodes, so that no new files go to th
 
 // followProgress prints each message of a stream except the last to standard error, and returns the last.
 func followProgress[T any](out *output, receive func() (*T, error), describe func(*T) string) (last *T, err error) {
-	for first := true; ; first = false {
+	for {
 		next, err := receive()
 		if errors.Is(err, io.EOF) {
 			return last, nil
@@ -106,9 +106,10 @@ func followProgress[T any](out *output, receive func() (*T, error), describe fun
 		if err != nil {
 			return nil, err
 		}
-		if last = next; !first && !out.json { // a short job has only its result
-			out.notef("%s", describe(next))
+		if last != nil && !out.json {
+			out.notef("%s", describe(last))
 		}
+		last = next
 	}
 }
 

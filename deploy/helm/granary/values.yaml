@@ -156,6 +156,16 @@ postgres:
   existingSecret: ""
   existingSecretKey: uri
 
+# An existing S3-compatible bucket for source files. Without a name, they stay in PostgreSQL.
+# Further settings go into `config.bucket`.
+bucket:
+  url: ""     # for example https://s3.eu-central-1.amazonaws.com
+  name: ""
+  prefix: ""
+  region: ""  # default: the one in the URL
+  # A secret with the keys access-key-id and secret-access-key.
+  existingSecret: ""
+
 redis:
   enabled: true
   image: docker.io/library/redis:7.4.11-bookworm

@@ -50,6 +50,7 @@ postgres:
 image: {repository: registry.example.com/granary, digest: "sha256:0123456789012345678901234567890123456789012345678901234567890123"}
 imagePullSecrets: [{name: registry}]
 tls: {secretName: granary-tls}
+bucket: {url: "https://s3.example.com", name: granary, existingSecret: granary-bucket}
 config: {tier: professional, fetch: {allow_networks: [10.20.0.0/16]}}
 gateway:
   persistence: {enabled: true, storageClass: fast}

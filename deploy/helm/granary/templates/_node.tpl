@@ -112,6 +112,9 @@ spec:
         {{- if $.Values.tls.secretName }}
         - {name: tls, mountPath: /etc/granary/tls, readOnly: true}
         {{- end }}
+        {{- if $.Values.bucket.url }}
+        - {name: bucket, mountPath: /etc/granary/bucket, readOnly: true}
+        {{- end }}
         - {name: data, mountPath: /var/lib/granary}
   volumes:
     - name: config
@@ -129,6 +132,10 @@ spec:
     {{- with $.Values.tls.secretName }}
     - name: tls
       secret: {secretName: {{ . }}, defaultMode: 0440}
+    {{- end }}
+    {{- if $.Values.bucket.url }}
+    - name: bucket
+      secret: {secretName: {{ required "bucket.existingSecret is required" $.Values.bucket.existingSecret }}, defaultMode: 0440}
     {{- end }}
     {{- if not $volume }}
     - name: data

@@ -23,6 +23,13 @@
 {{- if .Values.tls.secretName }}
 {{- $_ := set $config "tls" (dict "cert_file" "/etc/granary/tls/tls.crt" "key_file" "/etc/granary/tls/tls.key") }}
 {{- end }}
+{{- if or .Values.bucket.url .Values.bucket.name }}
+{{- $bucket := pick .Values.bucket "name" "prefix" "region" }}
+{{- $_ := set $bucket "url" (required "bucket.url is required" .Values.bucket.url) }}
+{{- $_ := set $bucket "access_key_id_file" "/etc/granary/bucket/access-key-id" }}
+{{- $_ := set $bucket "secret_access_key_file" "/etc/granary/bucket/secret-access-key" }}
+{{- $_ := set $config "bucket" $bucket }}
+{{- end }}
 {{- if .Values.redis.enabled }}
 {{- $_ := set $config "redis" (dict "addresses" (list (printf "%s-redis:6379" $name))) }}
 {{- end }}
