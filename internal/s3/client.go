@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	dialTimeout = 5 * time.Second
+	dialTimeout  = 5 * time.Second
+	abortTimeout = 10 * time.Second
 	// idleTimeout ends a request during which no byte moves. It is not retried, so that the caller
 	// gets the cause before its own deadline.
 	idleTimeout = 15 * time.Second

@@ -143,7 +143,7 @@ func (w *Writer) Abort() error {
 	if w.upload.ID == "" {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), dialTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), abortTimeout)
 	defer cancel()
 	return errors.Join(err, w.c.AbortUpload(ctx, w.upload))
 }

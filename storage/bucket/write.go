@@ -18,7 +18,7 @@ import (
 )
 
 // cleanupTimeout bounds the cleanup after a failed upload. The sweep finishes it.
-const cleanupTimeout = 5 * time.Second
+const cleanupTimeout = 10 * time.Second
 
 // upload writes one object.
 type upload struct {

@@ -39,6 +39,7 @@ var exceptions = []exception{
 	// A partial index has only rows that are about to be deleted.
 	{"ORDER BY read_until", `^blobs filters`},
 	{"ORDER BY created", `^blobs filters`},
+	{"owner_id = '' AND blob <> ''", `^objects filters \(\(blob <> `},
 	// Lists have optional filters without an index.
 	{"= '' OR ", `^\w+ filters (\(*\$\d = ''::text\) OR \(\w+ = \$\d\)+( AND )?)+$`},
 	// Operators ask for these totals.

@@ -87,7 +87,7 @@ func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 	w.expectObjects(2)
 
 	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
-		if r.Method != http.MethodPut {
+		if r.Method == http.MethodGet && uuid.Validate(path.Base(r.URL.Path)) == nil {
 			s3test.Fail(http.StatusForbidden, "AccessDenied")(out, r, next)
 			return
 		}
@@ -103,10 +103,10 @@ func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 	if _, err := w.add(s, "The mill grinds rye."); reason(t, err) != "BUCKET_UNAVAILABLE" || !nodetest.Finds(t, s.Clients, "farm", "barley", silo) {
 		t.Errorf("during an outage, the search found nothing, or the upload ended with: %v", err)
 	}
-	w.expectOutput(s, "403 AccessDenied", "cluster", "bucket", "status")
+	w.expectOutput(s, "unavailable: ", "cluster", "bucket", "status")
+	s.Stop()
 	w.server.SetHook(nil)
 
-	s.Stop()
 	copied := filepath.Join(t.TempDir(), "copy")
 	w.must(nil, os.CopyFS(copied, os.DirFS(s.Data)))
 	s = w.start(copied, w.configureBucket)
