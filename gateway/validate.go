@@ -13,11 +13,8 @@ import (
 	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"granary.dev/granary/internal/domain/kb"
-	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // strictCodecs are binary and JSON. Unknown JSON fields are refused: a
@@ -32,20 +29,8 @@ func strictCodecs(a *again) []connect.Codec {
 }
 
 // rules are those written in the protos for every request. They are the same for each
-// gateway, and compiled once, before a request would pay for it.
-var rules = sync.OnceValues(func() (protovalidate.Validator, error) {
-	var inputs []protoreflect.MessageDescriptor
-	protoregistry.GlobalFiles.RangeFilesByPackage(granaryv1.File_granary_v1_tenant_proto.Package(), func(file protoreflect.FileDescriptor) bool {
-		for i := range file.Services().Len() {
-			methods := file.Services().Get(i).Methods()
-			for k := range methods.Len() {
-				inputs = append(inputs, methods.Get(k).Input())
-			}
-		}
-		return true
-	})
-	return protovalidate.New(protovalidate.WithMessageDescriptors(inputs...), protovalidate.WithDisableLazy())
-})
+// gateway. Those of a message are compiled at its first use, which takes some milliseconds.
+var rules = sync.OnceValues(func() (protovalidate.Validator, error) { return protovalidate.New() })
 
 // validate checks every message that is received: that it can be read at all,
 // and that it keeps the rules written in the protos.

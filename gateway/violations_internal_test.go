@@ -47,6 +47,26 @@ func TestEveryPatternOfTheAPIIsDescribedInWords(t *testing.T) {
 	}
 }
 
+func TestTheRulesOfEveryMessageCompile(t *testing.T) {
+	validator, err := rules()
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := 0
+	protoregistry.GlobalTypes.RangeMessages(func(m protoreflect.MessageType) bool {
+		if name := m.Descriptor().FullName(); strings.HasPrefix(string(name), "granary.v1.") {
+			found++
+			if failed, ok := errors.AsType[*protovalidate.CompilationError](validator.Validate(m.New().Interface())); ok {
+				t.Errorf("%s: %v", name, failed)
+			}
+		}
+		return true
+	})
+	if found == 0 {
+		t.Error("found no messages")
+	}
+}
+
 func TestAnInvalidFieldIsReportedOnceAndInWords(t *testing.T) {
 	validator, err := rules()
 	if err != nil {
