@@ -28,6 +28,8 @@ export default defineConfig({
         "--disable-quic",
         "--no-proxy-server",
         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
+        // Pages do not live long enough for optimising compilers to pay off.
+        "--js-flags=--no-maglev --no-turbofan --min-semi-space-size=32",
       ],
     },
   },

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
-import { type Caller, env, expect, looksRight, markup, root, Server, test } from "./harness";
+import { type Caller, env, expect, isolatedTest, looksRight, markup, root, Server, test } from "./harness";
 import { findViolations } from "./harness/axe";
 import { button } from "./harness/controls";
 import { Model } from "./harness/model";
@@ -138,7 +138,7 @@ async function withExample(admin: Caller, run: (url: string) => Promise<void>): 
   }
 }
 
-test("L3 M3: two users of the example's widget get answers from their own documents only", async ({ page }) => {
+isolatedTest("L3 M3: two users of the example's widget get answers from their own documents only", async ({ page }) => {
   const source = ["server.mjs", "index.html", "style.css"].map((name) =>
     readFileSync(join(root, "examples/widget", name)),
   );

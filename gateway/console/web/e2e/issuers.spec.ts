@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { expect, looksRight, Server, test } from "./harness";
+import { expect, isolatedTest, looksRight, Server, test } from "./harness";
 import { Issuer } from "./harness/issuer";
 
 const member = { tenant: "acme", roles: ["admin"] };
@@ -61,26 +61,26 @@ test("J1: issuers sign in a member and an operator, at the address asked for, an
   await expect(page.getByText("The session has ended")).toBeVisible();
 });
 
-test("J1: a token that has ended is renewed once for all tabs, also after its issuer was away", async ({
-  page,
-  context,
-}) => {
-  staff.tokenSeconds = 8;
-  await page.goto(question());
-  await signIn(page, "Acme");
-  await answered(page);
-  staff.down = true;
-  await untilTokenEnds(page);
-  await page.reload();
-  await expect(page.getByText("Acme is unavailable").first()).toBeVisible();
+isolatedTest(
+  "J1: a token that has ended is renewed once for all tabs, also after its issuer was away",
+  async ({ page, context }) => {
+    staff.tokenSeconds = 8;
+    await page.goto(question());
+    await signIn(page, "Acme");
+    await answered(page);
+    staff.down = true;
+    await untilTokenEnds(page);
+    await page.reload();
+    await expect(page.getByText("Acme is unavailable").first()).toBeVisible();
 
-  // Or a late call of this page would use the refresh token, and be gone before it has the next.
-  await page.goto(`${server.url}/health`);
-  Object.assign(staff, { down: false, tokenSeconds: 3600, events: [] });
-  const tabs = [page, await context.newPage()];
-  await Promise.all(tabs.map((tab) => tab.goto(question()).then(() => answered(tab))));
-  expect(staff.events).toEqual(["refresh_token"]);
-});
+    // Or a late call of this page would use the refresh token, and be gone before it has the next.
+    await page.goto(`${server.url}/health`);
+    Object.assign(staff, { down: false, tokenSeconds: 3600, events: [] });
+    const tabs = [page, await context.newPage()];
+    await Promise.all(tabs.map((tab) => tab.goto(question()).then(() => answered(tab))));
+    expect(staff.events).toEqual(["refresh_token"]);
+  },
+);
 
 test("J1: a page that watches events goes on when its token ends", async ({ page }) => {
   const admin = server.caller("acme");

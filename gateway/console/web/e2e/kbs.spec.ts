@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { binary, env, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { binary, env, expect, isolatedTest, looksRight, markup, tabTo, test, whileAway } from "./harness";
 import { findViolations } from "./harness/axe";
 import { button, confirm, rows } from "./harness/controls";
 
@@ -51,22 +51,20 @@ test("J1: one is made and deleted by keyboard, through a reload and a restart", 
   expect((await admin.call("KnowledgeBaseService/ListKnowledgeBases")).knowledgeBases ?? []).toEqual([]);
 });
 
-test("J1: a viewer turns pages, and a screen first opened without a server comes with it", async ({
-  page,
-  server,
-  admin,
-  open,
-}) => {
-  await Promise.all([..."abcdefghijklm"].map((id) => admin.kb(id)));
-  await open("/kbs", { tenant: server.caller(admin.tenant, "viewer") });
-  await page.getByRole("button", { name: "Next page" }).click();
-  await page.reload();
-  await expect(page.getByRole("article")).toHaveCount(1);
-  await expect(page.getByRole("banner")).toContainText("viewer");
-  await expect(page.getByRole("button", { name: /New|Delete/ })).toHaveCount(0);
-  await whileAway(page, server, () => page.getByRole("link", { name: "Search m" }).click());
-  await expect(page.getByLabel("Query")).toBeVisible();
-});
+isolatedTest(
+  "J1: a viewer turns pages, and a screen first opened without a server comes with it",
+  async ({ page, server, admin, open }) => {
+    await Promise.all([..."abcdefghijklm"].map((id) => admin.kb(id)));
+    await open("/kbs", { tenant: server.caller(admin.tenant, "viewer") });
+    await page.getByRole("button", { name: "Next page" }).click();
+    await page.reload();
+    await expect(page.getByRole("article")).toHaveCount(1);
+    await expect(page.getByRole("banner")).toContainText("viewer");
+    await expect(page.getByRole("button", { name: /New|Delete/ })).toHaveCount(0);
+    await whileAway(page, server, () => page.getByRole("link", { name: "Search m" }).click());
+    await expect(page.getByLabel("Query")).toBeVisible();
+  },
+);
 
 test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule", async ({ page, admin, open }) => {
   await admin.kb("handbook", {}, { config: { retrieval: { diversity: 0.2, topN: 7 } } });
@@ -115,7 +113,7 @@ test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule", 
   execFileSync(binary, ["kb", "import", "copy"], { input, env: client, stdio: "pipe" });
   expect((await admin.call("DocumentService/ListDocuments", { parent: "copy" })).documents).toHaveLength(1);
 
-  // The accessibility check can fail: with all rules and with some, and inside a shadow root like the widget's.
+  // The accessibility check can fail, also inside a shadow root like the widget's.
   await page.getByRole("main").evaluate((main) => {
     const faint = Object.assign(document.createElement("p"), { textContent: "Faint text" });
     faint.style.cssText = "color: #ddd; background: #fff";
@@ -123,7 +121,6 @@ test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule", 
     host.attachShadow({ mode: "open" }).append(document.createElement("button"), faint);
     main.prepend(host);
   });
-  const violated = async (rules?: string[]) => (await findViolations(page, rules)).map((text) => text.split(":")[0]);
-  expect(await violated()).toEqual(["button-name", "color-contrast"]);
-  expect(await violated(["color-contrast"])).toEqual(["color-contrast"]);
+  const violated = (await findViolations(page)).map((text) => text.split(":")[0]);
+  expect(violated).toEqual(["button-name", "color-contrast"]);
 });

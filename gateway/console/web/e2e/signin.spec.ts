@@ -1,37 +1,35 @@
 import { join } from "node:path";
-import { expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { expect, isolatedTest, looksRight, markup, tabTo, test, whileAway } from "./harness";
 
-test("J1, J3: a token signs in by keyboard at the address asked for, in all tabs, until one signs out", async ({
-  page,
-  context,
-  server,
-  admin,
-}) => {
-  await page.goto(`${server.url}/console/kbs?from=mail`);
-  const field = page.getByLabel("Token or API key");
-  async function enter(token: string): Promise<void> {
-    await tabTo(field, "ControlOrMeta+a");
-    await page.keyboard.insertText(token);
+isolatedTest(
+  "J1, J3: a token signs in by keyboard at the address asked for, in all tabs, until one signs out",
+  async ({ page, context, server, admin }) => {
+    await page.goto(`${server.url}/console/kbs?from=mail`);
+    const field = page.getByLabel("Token or API key");
+    async function enter(token: string): Promise<void> {
+      await tabTo(field, "ControlOrMeta+a");
+      await page.keyboard.insertText(token);
+      await page.keyboard.press("Enter");
+    }
+    await enter("wrong");
+    await expect(page.getByRole("alert")).toContainText("rejected this token");
+    await looksRight(page, "signin");
+    await enter(server.operator().token);
+    await expect(page.getByRole("alert")).toContainText("That is an operator token");
+    await whileAway(page, server, () => enter(` Bearer ${admin.token} `));
     await page.keyboard.press("Enter");
-  }
-  await enter("wrong");
-  await expect(page.getByRole("alert")).toContainText("rejected this token");
-  await looksRight(page, "signin");
-  await enter(server.operator().token);
-  await expect(page.getByRole("alert")).toContainText("That is an operator token");
-  await whileAway(page, server, () => enter(` Bearer ${admin.token} `));
-  await page.keyboard.press("Enter");
-  await expect(page.getByRole("heading", { name: "Knowledge bases", level: 1 })).toBeVisible();
-  await expect(page).toHaveURL(/\/kbs\?from=mail$/);
+    await expect(page.getByRole("heading", { name: "Knowledge bases", level: 1 })).toBeVisible();
+    await expect(page).toHaveURL(/\/kbs\?from=mail$/);
 
-  const other = await context.newPage();
-  await other.goto(`${server.url}/console/cluster`);
-  await expect(other.getByRole("heading", { name: "Cluster", level: 1 })).toBeVisible();
-  await tabTo(other.getByRole("button", { name: "Sign out" }), "Enter");
-  await expect(field).toBeVisible();
-  await page.reload();
-  await expect(field).toBeVisible();
-});
+    const other = await context.newPage();
+    await other.goto(`${server.url}/console/cluster`);
+    await expect(other.getByRole("heading", { name: "Cluster", level: 1 })).toBeVisible();
+    await tabTo(other.getByRole("button", { name: "Sign out" }), "Enter");
+    await expect(field).toBeVisible();
+    await page.reload();
+    await expect(field).toBeVisible();
+  },
+);
 
 test("J1: a server without a terminal shows no secret, and its tokens' files sign in", async ({ page, server }) => {
   await expect.poll(() => server.output).toContain(`${server.url}/console`);

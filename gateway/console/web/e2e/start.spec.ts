@@ -5,7 +5,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Page } from "@playwright/test";
-import { test as base, binary, Caller, env, expect, looksRight, markup, root, tabTo, whileAway } from "./harness";
+import {
+  test as base,
+  binary,
+  Caller,
+  env,
+  expect,
+  isolatedTest,
+  looksRight,
+  markup,
+  root,
+  tabTo,
+  whileAway,
+} from "./harness";
 
 const test = base.extend<{ link: string }>({
   /** What a new development server shows on its terminal, which script(1) gives it. */
@@ -197,7 +209,7 @@ for (const [screen, ready] of [
   ["sign-in", "Choose a file"],
   ["first minute", "Use sample document"],
 ] as const) {
-  test(`J1: the ${screen} comes in under 200 KB with a cold cache`, async ({ page, open }) => {
+  isolatedTest(`J1: the ${screen} comes in under 200 KB with a cold cache`, async ({ page, open }) => {
     const sizes: Promise<number>[] = [];
     page.on("requestfinished", (request) =>
       sizes.push(request.sizes().then((s) => s.responseHeadersSize + s.responseBodySize)),

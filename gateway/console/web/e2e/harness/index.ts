@@ -1,8 +1,10 @@
 import { join } from "node:path";
-import { test as base, expect, type Locator, type Page } from "@playwright/test";
+import { test as base, type ConsoleMessage, expect, type Page, type Request, type WebError } from "@playwright/test";
 import { findViolations } from "./axe";
+import { SharedContext } from "./browser";
 import { type Caller, root, Server } from "./server";
 
+export { tabTo } from "./keyboard";
 export { binary, Caller, env, root, Server } from "./server";
 export { expect };
 
@@ -19,7 +21,20 @@ interface Fixtures {
 
 let tenants = 0;
 
-export const test = base.extend<Fixtures, { server: Server }>({
+/**
+ * A test with a browser context of its own, in which each tab has its own process. Use it where the HTTP cache must be
+ * cold, the clock is changed, or tabs compete.
+ */
+export const isolatedTest = base.extend<Fixtures, { server: Server; shared: SharedContext }>({
+  shared: [
+    async ({ playwright, launchOptions, server }, use) => {
+      const args = [...(launchOptions.args ?? []), "--process-per-site", "--disable-site-isolation-trials"];
+      const browser = await playwright.chromium.launch({ ...launchOptions, args });
+      await use(new SharedContext(browser, `${server.url}/health`));
+      await browser.close();
+    },
+    { scope: "worker" },
+  ],
   server: [
     async ({ browserName: _ }, use) => {
       const server = await new Server().start();
@@ -32,33 +47,50 @@ export const test = base.extend<Fixtures, { server: Server }>({
   open: async ({ page, server, admin }, use) =>
     use(async (path, as = { tenant: admin, operator: server.operator() }) => {
       const { url } = (as.tenant ?? as.operator)?.server ?? server;
-      await page.goto(`${url}/health`);
       const session = JSON.stringify({ tenant: as.tenant?.token, operator: as.operator?.token });
-      await page.evaluate((text) => localStorage.setItem("granary.session", text), session);
+      const signIn = await page.addInitScript((text) => localStorage.setItem("granary.session", text), session);
       await page.goto(`${url}/console${path}`);
+      await signIn.dispose();
     }),
   // In no test may a script fail, break the policy, or ask another machine.
   faults: [
     async ({ context }, use) => {
       const faults: string[] = [];
-      context.on("weberror", (error) => faults.push(String(error.error().stack)));
-      context.on("console", (line) => /Content Security Policy/.test(line.text()) && faults.push(line.text()));
-      context.on("request", (r) => /^https?:\/\/(?!127\.0\.0\.1:|localhost:)/.test(r.url()) && faults.push(r.url()));
+      const onError = (error: WebError) => faults.push(String(error.error().stack));
+      const onLine = (line: ConsoleMessage) => /Content Security Policy/.test(line.text()) && faults.push(line.text());
+      const onRequest = (r: Request) =>
+        /^https?:\/\/(?!127\.0\.0\.1:|localhost:)/.test(r.url()) && faults.push(r.url());
+      context.on("weberror", onError).on("console", onLine).on("request", onRequest);
       await use(faults);
+      context.off("weberror", onError).off("console", onLine).off("request", onRequest);
       expect(faults).toEqual([]);
     },
     { auto: true },
   ],
 });
 
+export const test = isolatedTest.extend({
+  context: async ({ shared }, use) => {
+    await use(await shared.acquire());
+    await shared.release();
+  },
+});
+
+/** `make test` checks each width and each colour scheme once, and takes no screenshots. */
+const quick = process.env.CONSOLE_TEST_QUICK === "1";
+
 const looks = [
-  [390, "light"],
   [390, "dark"],
-  [1440, "dark"],
+  ...(quick
+    ? []
+    : ([
+        [390, "light"],
+        [1440, "dark"],
+      ] as const)),
   [1440, "light"],
 ] as const;
 
-/** At both widths in light and dark: nothing sticks out, and axe finds nothing. Screenshots go to build/console/shots. */
+/** At both widths, in light and dark: nothing sticks out, and axe finds nothing. Screenshots go to build/console/shots. */
 export async function looksRight(page: Page, name: string): Promise<void> {
   await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
   await expect(page.locator("img[src=x]")).toHaveCount(0);
@@ -69,15 +101,13 @@ export async function looksRight(page: Page, name: string): Promise<void> {
     if (page.url().includes("/console/")) {
       await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
     }
-    if (process.env.CONSOLE_TEST_SHOTS !== "0") {
+    if (!quick) {
       const path = join(root, `build/console/shots/${look}.png`);
       await page.screenshot({ path, fullPage: true, animations: "disabled", caret: "initial" });
     }
     expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), look).toBeLessThanOrEqual(width);
     expect.soft(await page.evaluate(clippedTexts), look).toEqual([]);
-    // All rules once for each width; the dark differs in its colours only.
-    const rules = colorScheme === "dark" ? ["color-contrast", "link-in-text-block"] : undefined;
-    expect.soft(await findViolations(page, rules), look).toEqual([]);
+    expect.soft(await findViolations(page), look).toEqual([]);
   }
 }
 
@@ -86,20 +116,6 @@ function clippedTexts(): string[] {
   return [...document.querySelectorAll(".mantine-Button-label, .mantine-Badge-label")]
     .filter((label) => label.scrollWidth > label.clientWidth + 1)
     .map((label) => label.textContent);
-}
-
-/** Reaches an element by the Tab key alone, and presses a key there. */
-export async function tabTo(target: Locator, key?: string): Promise<void> {
-  const { keyboard } = target.page();
-  const focused = () => target.evaluateAll((elements) => elements.some((each) => each === document.activeElement));
-  await target.waitFor({ state: "attached" });
-  for (let left = 150; left > 0 && !(await focused()); left--) {
-    await keyboard.press("Tab");
-  }
-  await expect(target).toBeFocused();
-  if (key) {
-    await keyboard.press(key);
-  }
 }
 
 /** Kills the server, does something that needs it, and starts it again when the page has said that it is away. */

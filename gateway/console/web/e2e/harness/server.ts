@@ -11,6 +11,7 @@ export const binary = process.env.CONSOLE_TEST_BINARY ?? join(root, "bin/granary
 export const env: NodeJS.ProcessEnv = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GRANARY_"))),
   GRANARY_MODELS_DIR: join(root, "build/no-models"),
+  GOGC: "400",
 };
 
 /** A development server of the real program, on a free port. */
@@ -124,6 +125,6 @@ export class Caller {
       Object.keys(
         (await this.call("KnowledgeBaseService/GetKnowledgeBase", { name: kb })).knowledgeBase.documentCounts ?? {},
       ).join();
-    await expect.poll(states, { timeout: 120_000 }).not.toMatch(/QUEUED|ING/);
+    await expect.poll(states, { timeout: 120_000, intervals: [50, 100, 100, 250] }).not.toMatch(/QUEUED|ING/);
   }
 }
