@@ -14,5 +14,5 @@ fi
 if [ -z "${CHAOS_RUN:-}" ]; then
 	"$GO" test ./cmd/internal/node -count=1 -v -timeout 30m -run 'EvictsNobody|ComesAndGoes' -outages=20
 fi
-exec "$GO" test ./deploy/e2e -count=1 -v -timeout 3h -run "${CHAOS_RUN:-^Test(Cluster|ServicesThatComeAndGo)}" \
+exec "$GO" test ./deploy/e2e -count=1 -v -timeout 3h -run "${CHAOS_RUN:-^Test(Cluster|ServicesThatComeAndGo|KilledServer|NothingIsFound|OneOfAThousand)}" \
 	-chaos.faults="${CHAOS_FAULTS:-1000}" -chaos.seed="${CHAOS_SEED:-0}"

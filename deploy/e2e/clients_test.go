@@ -28,8 +28,7 @@ func TestThePythonClient_L2(t *testing.T) {
 	installing := []string{"-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile", "--no-deps", "--no-build-isolation",
 		"--no-index", "--target", home}
 	at := func(path string) []string {
-		return append([]string{"PYTHONPATH=" + path + string(os.PathListSeparator) + packages.dir,
-			"PYTHONPYCACHEPREFIX=" + filepath.Join(packages.dir, "compiled")}, w...)
+		return append([]string{"PYTHONPATH=" + path + string(os.PathListSeparator) + packages.dir, "PYTHONDONTWRITEBYTECODE="}, w...)
 	}
 	u.program(t, at(""), "python3", append(installing, "git+file://"+repository(t)+"#subdirectory=clients/python")...)
 	found := u.program(t, at(home), "python3", "-c", readmeExample(t, "../../clients/python", "python"))

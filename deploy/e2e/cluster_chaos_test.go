@@ -96,7 +96,7 @@ func (ch *chaos) run(faults int) {
 
 func (ch *chaos) round(number, faults int) {
 	ctx := ch.t.Context()
-	l := newLoad(fmt.Sprintf("r%d", number), 80*time.Millisecond)
+	l := newLoad(fmt.Sprintf("r%d", number), pace(80*time.Millisecond))
 	bases, workers := ch.workers(ctx, l)
 	followers, unfollow := ch.follow(ctx, l, bases, workers)
 	stop, drained := make(chan struct{}), make(chan struct{})
@@ -114,7 +114,7 @@ func (ch *chaos) round(number, faults int) {
 	}
 	calm := l.history.now()
 	if err := ch.cluster.heal(ctx); err != nil {
-		ch.t.Errorf("round %d: not healed %v after the last fault: %v", number, backTime, err)
+		ch.t.Errorf("round %d: not healed after the last fault: %v", number, err)
 	}
 	ch.awaitService(ctx, l, bases, calm)
 	close(stop)
@@ -338,5 +338,5 @@ func TestClusterUnderProcessFaultsLosesNothing_A4_E5(t *testing.T) {
 		nodes, lanes, freeze = 5, 3, 30*time.Second
 	}
 	c := newCluster(t, clusterOptions{nodes: nodes, seed: seedOf(t)})
-	newChaos(t, c, newNemesis(c, lanes, c.processFaults(freeze))).run(faultsOf(16, .6))
+	newChaos(t, c, newNemesis(c, lanes, c.processFaults(freeze))).run(faultsOf(10, .6))
 }

@@ -137,7 +137,7 @@ func (c *cluster) watch(t *testing.T, token string, users []party, kbs ...string
 	for node := range c.members {
 		for _, kb := range kbs {
 			w.running.Go(func() {
-				for ; ctx.Err() == nil; sleep(ctx, watchPause) {
+				for ; ctx.Err() == nil; sleep(ctx, pace(watchPause)) {
 					asked := time.Now()
 					found, err := users[node].found(ctx, kb, "barley")
 					if err == nil {
@@ -152,7 +152,7 @@ func (c *cluster) watch(t *testing.T, token string, users []party, kbs ...string
 			})
 			w.running.Go(func() {
 				var search, list tagged
-				for ; ctx.Err() == nil; sleep(ctx, watchPause) {
+				for ; ctx.Err() == nil; sleep(ctx, pace(watchPause)) {
 					for how, ask := range map[string]func() ([]string, error){
 						"search by GET": func() ([]string, error) {
 							return w.get(ctx, node, "SearchService/Search", map[string]any{"knowledgeBase": kb, "query": "barley"}, &search)

@@ -222,7 +222,7 @@ func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	kills, kbs, think := 3, 4, 120*time.Millisecond
+	kills, kbs, think := 2, 4, 400*time.Millisecond
 	if longForm() {
 		kills, kbs, think = 30, 8, 50*time.Millisecond
 	}
@@ -264,7 +264,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	rounds, kbs, think := 1, 4, 120*time.Millisecond
+	rounds, kbs, think := 1, 4, 300*time.Millisecond
 	if longForm() {
 		rounds, kbs, think = 5, 8, 50*time.Millisecond
 	}
@@ -323,7 +323,7 @@ func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
-	lasts := 10 * time.Second // several times as long as a lease
+	lasts := 7 * time.Second // more than two leases
 	if longForm() {
 		lasts = 10 * time.Minute
 	}

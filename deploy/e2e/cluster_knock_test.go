@@ -44,8 +44,8 @@ type probe struct {
 var ways = []string{"POST", "GET", "gRPC", "stream"}
 
 const (
-	probeEach = 100 * time.Millisecond // between two calls of a knocker
-	probeTime = 20 * time.Second       // a call waits as long: longer than a node is frozen
+	probeEach = 60 * time.Millisecond // between two calls of a knocker
+	probeTime = 20 * time.Second      // a call waits as long: longer than a node is frozen
 )
 
 func (c *cluster) newKnocker(node int, token, kb string, one, two http.RoundTripper) *knocker {
@@ -64,7 +64,7 @@ func (p *knocker) run(ctx context.Context, stop <-chan struct{}) {
 	defer cancel()
 	var calls, stream sync.WaitGroup
 	stream.Go(func() { p.hold(ctx) })
-	tick := time.NewTicker(probeEach)
+	tick := time.NewTicker(pace(probeEach))
 	defer tick.Stop()
 	for i := p.node; ; i++ {
 		calls.Go(func() { p.call(ctx, i%len(ways)) })
@@ -122,7 +122,7 @@ func (p *knocker) hold(ctx context.Context) {
 			p.mu.Unlock()
 			return
 		}
-		sleep(ctx, 20*time.Millisecond)
+		sleep(ctx, pace(20*time.Millisecond))
 	}
 }
 

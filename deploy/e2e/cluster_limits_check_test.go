@@ -94,7 +94,7 @@ func (l *limited) strangers(ctx context.Context, all []*question) {
 				l.finds("%s of another tenant's %s: %s, and of nobody's: %s", q.method, q.theirs, got, q.want)
 			}
 		}
-		sleep(ctx, 30*time.Millisecond)
+		sleep(ctx, pace(30*time.Millisecond))
 	}
 }
 

@@ -329,7 +329,7 @@ func (l *limited) imports(ctx context.Context, who int, archive string) {
 			l.count(fmt.Sprintf("delete imported: ok %v", err == nil))
 		}
 		cancel()
-		sleep(ctx, 500*time.Millisecond)
+		sleep(ctx, pace(500*time.Millisecond))
 	}
 }
 
@@ -348,7 +348,7 @@ func (l *limited) watchUsage(ctx context.Context, who int) {
 			}
 			l.count("usage seen")
 		}
-		sleep(ctx, 150*time.Millisecond)
+		sleep(ctx, pace(100*time.Millisecond))
 	}
 }
 
@@ -375,7 +375,11 @@ func (l *limited) calls(ctx context.Context) {
 		case t.verdict() == verdictOK:
 			l.served++
 		}
+		pause := 30 * time.Millisecond
+		if l.refused > 0 {
+			pause = pace(pause)
+		}
 		l.mu.Unlock()
-		sleep(ctx, 30*time.Millisecond)
+		sleep(ctx, pause)
 	}
 }

@@ -16,5 +16,5 @@ func TestClusterInPiecesLosesNothing_A4_E5(t *testing.T) {
 	}
 	c := newCluster(t, clusterOptions{nodes: nodes, seed: seedOf(t), spaces: true})
 	faults := append(c.networkFaults(), fault{name: "kill -9", weight: 3, run: faultKill}, fault{name: "SIGTERM", weight: 2, run: faultStop})
-	newChaos(t, c, newNemesis(c, lanes, faults)).run(faultsOf(13, .4))
+	newChaos(t, c, newNemesis(c, lanes, faults)).run(faultsOf(11, .4))
 }

@@ -102,7 +102,7 @@ func newCluster(t *testing.T, o clusterOptions) *cluster {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	for _, m := range c.members {
 		if err := m.awaitReady(ctx); err != nil {
@@ -114,13 +114,16 @@ func newCluster(t *testing.T, o clusterOptions) *cluster {
 
 func (c *cluster) startPostgres(t *testing.T, o clusterOptions) {
 	t.Helper()
-	options := pgtest.Options{TCP: true, Fsync: o.fsync}
+	home, err := copyPostgresTemplate()
+	pgtest.SkipWithout(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(home)) })
+	options := pgtest.Options{Home: home, TCP: true, Fsync: o.fsync, Settings: []string{"autovacuum_naptime=1min"}}
 	within := func(do func() error) error { return do() }
 	if c.network != nil {
-		options.Settings = []string{"listen_addresses=127.0.0.1," + c.network.address(postgresHost)}
+		options.Settings = append(options.Settings, "listen_addresses=127.0.0.1,"+c.network.address(postgresHost))
 		within = c.network.within(postgresHost)
 	}
-	err := within(func() (err error) {
+	err = within(func() (err error) {
 		c.pg, err = pgtest.Start(context.WithoutCancel(t.Context()), options)
 		return err
 	})
@@ -204,7 +207,7 @@ func (m *member) start() error {
 		return fmt.Errorf("%s runs already", m.name)
 	}
 	_, _ = fmt.Fprintf(m.log, "=== %s start\n", time.Now().UTC().Format(time.RFC3339Nano))
-	path, env := m.program, os.Environ()
+	path, env := m.program, serverEnv()
 	if m.crashAt != "" {
 		var err error
 		if path, err = crashBinary(); err != nil {

@@ -107,7 +107,7 @@ func (c *client) rush(t *testing.T, n, size int, reason string, harm func()) (wo
 					lost++
 				default:
 					mu.Unlock()
-					time.Sleep(100 * time.Millisecond)
+					time.Sleep(pace(100 * time.Millisecond))
 					continue
 				}
 				if won+lost == n/10 {

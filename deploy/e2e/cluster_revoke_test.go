@@ -283,7 +283,7 @@ func (r *revocations) introduce(ctx context.Context, t *testing.T, taken []*taki
 	for _, k := range taken {
 		knock(k)
 	}
-	sleep(ctx, 1500*time.Millisecond) // in every way, and more than once
+	sleep(ctx, 1500*time.Millisecond) // in every way
 	for i, k := range taken {
 		for life := keyLife; slices.ContainsFunc(k.knockers, (*knocker).stranger); sleep(ctx, 20*time.Millisecond) {
 			if ctx.Err() != nil {
@@ -327,7 +327,7 @@ func (r *revocations) write(ctx context.Context, tenant string, stop <-chan stru
 		select {
 		case <-stop:
 			return
-		case <-time.After(100 * time.Millisecond):
+		case <-time.After(pace(probeEach)):
 		}
 		_ = r.at(ctx, 0, token.Reveal(), "KnowledgeBaseService/UpdateKnowledgeBase", &v1.UpdateKnowledgeBaseRequest{
 			KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/box", Description: fmt.Sprint(i)},

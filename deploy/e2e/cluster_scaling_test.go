@@ -44,7 +44,7 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	stalls := watchStalls(t)
 	front := newBalancer(c)
 	defer front.end()
-	tr := startTraffic(t, c, 2, 120*time.Millisecond, func(w *worker) { w.front = front })
+	tr := startTraffic(t, c, 2, 250*time.Millisecond, func(w *worker) { w.front = front })
 	token, err := os.ReadFile(filepath.Join(c.members[0].data, "dev-operator-token"))
 	if err != nil {
 		t.Fatal(err)

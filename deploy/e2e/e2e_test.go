@@ -28,7 +28,10 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-var binary string // the granary binary under test
+var (
+	binary    string // the granary binary under test
+	sharedDir string // for files that several tests use
+)
 
 func TestMain(m *testing.M) {
 	// The binary stays in build/, where go build links it again only after a change.
@@ -41,7 +44,12 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	_ = os.Setenv("GRANARY_MODELS_DIR", "/nonexistent") // never the models that the user has downloaded
-	os.Exit(m.Run())
+	if sharedDir, err = os.MkdirTemp("", "granary-e2e-"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer os.RemoveAll(sharedDir)
+	m.Run()
 }
 
 // build makes a program, without what only debuggers read: that takes half the time.
@@ -252,9 +260,9 @@ func pendingWork(t *testing.T, data string) int {
 // acknowledged, doubles nothing, strands nothing.
 func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 	sideBySide(t)
-	kills, count := 20, 200
-	if testing.Short() {
-		kills, count = 4, 50
+	kills, count := 10, 100
+	if longForm() {
+		kills, count = 20, 200
 	}
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

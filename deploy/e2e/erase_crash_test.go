@@ -56,7 +56,7 @@ func (c *crashing) start() {
 		c.t.Fatal(err)
 	}
 	c.cmd = exec.Command(path, "serve", "--dev", "--data", c.data, "--listen", c.api)
-	c.cmd.Env = append(os.Environ(), "GRANARY_CRASHPOINTS="+c.arm)
+	c.cmd.Env = append(serverEnv(), "GRANARY_CRASHPOINTS="+c.arm)
 	c.cmd.Stdout, c.cmd.Stderr, c.cmd.SysProcAttr = c.log, c.log, childAttributes()
 	if err := c.cmd.Start(); err != nil {
 		c.t.Fatal(err)

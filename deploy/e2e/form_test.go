@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"flag"
+	"os"
 	"testing"
+	"time"
 )
 
 // The long form of the tests is what `make chaos` runs, which sets these.
@@ -21,4 +23,21 @@ func sideBySide(t *testing.T) {
 	if !longForm() {
 		t.Parallel()
 	}
+}
+
+// pace returns the pause of a load generator. The short form pauses longer: most of its time goes
+// to waiting for leases and restarts, and more requests meanwhile would only repeat each other.
+func pace(long time.Duration) time.Duration {
+	if longForm() {
+		return long
+	}
+	return 4 * long
+}
+
+// serverEnv is the environment of servers whose memory is not measured. They collect garbage less often.
+func serverEnv() []string {
+	if longForm() {
+		return os.Environ()
+	}
+	return append(os.Environ(), "GOGC=400")
 }

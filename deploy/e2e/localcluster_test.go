@@ -135,7 +135,8 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 	if testing.Short() {
 		t.Skip("several processes")
 	}
-	needPostgres(t)
+	_, err := postgresTemplate()
+	pgtest.SkipWithout(t, err)
 	base, err := os.MkdirTemp("", "granary-local-") // PostgreSQL's account may have to enter it
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +145,7 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 	if err := os.Chmod(base, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	program, err := build(filepath.Join(base, "localcluster"), "granary.dev/granary/cmd/internal/localcluster")
+	program, err := build(filepath.Join(filepath.Dir(binary), "localcluster"), "granary.dev/granary/cmd/internal/localcluster")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,14 +206,4 @@ func postmaster(t *testing.T, dir string) int {
 		t.Fatal(err)
 	}
 	return pid
-}
-
-// needPostgres skips, or fails, where there is no PostgreSQL.
-func needPostgres(t *testing.T) {
-	t.Helper()
-	s, err := pgtest.Start(t.Context(), pgtest.Options{})
-	pgtest.SkipWithout(t, err)
-	if err := s.Stop(); err != nil {
-		t.Error(err)
-	}
 }

@@ -49,7 +49,7 @@ func pythonTools(t *testing.T, name string) tools {
 		return exec.Command(filepath.Join(uv, "bin", "uv"), "pip", "install", "--quiet", "--no-cache", "--no-config",
 			"--target", dir, "-r", filepath.Join(dir, name+".txt"))
 	})
-	return tools{dir: dir, env: []string{"PYTHONPATH=" + dir, "PYTHONDONTWRITEBYTECODE=1"}}
+	return tools{dir: dir, env: []string{"PYTHONPATH=" + dir, "PYTHONDONTWRITEBYTECODE="}} // compiled once, in dir
 }
 
 // installed is a folder below build/tools with those files and what install puts beside them.
