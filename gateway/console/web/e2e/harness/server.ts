@@ -1,6 +1,6 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect } from "@playwright/test";
@@ -26,7 +26,12 @@ export class Server {
   constructor(
     private readonly config: object = {},
     private readonly flags: string[] = [],
-  ) {}
+  ) {
+    // Compiling the PDF module takes seconds, so all servers share the result.
+    const cache = join(root, "build/console/cache");
+    mkdirSync(cache, { recursive: true });
+    symlinkSync(cache, join(this.data, "cache"));
+  }
 
   /** After `kill` it comes back at the same address, with its data. */
   async start(): Promise<this> {
