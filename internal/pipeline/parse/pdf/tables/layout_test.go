@@ -66,3 +66,9 @@ Ash    Road           9`)
 	page[6].Line, page[7].Line = 3, 4
 	wantTables(t, page, nil, "[Farm|Address|Sacks] / Oak|Mill Lane|12 / Ash|Upper Road|9")
 }
+
+func TestATableOfNumbersThatContinuesInTheNextColumnIsNotWidened_K4(t *testing.T) {
+	left := drawn(strings.Repeat("1    10    20\n", 14) + "1    10    20")
+	right := drawn(strings.Repeat(" ", 30) + "2    30    40\n" + strings.Repeat(" ", 30) + "3    50    60")
+	wantTables(t, slices.Concat(left, right), nil, strings.Repeat("1|10|20 / ", 15)+"2|30|40 / 3|50|60")
+}

@@ -30,15 +30,16 @@ func (p *page) candidates(pieces []*piece) (out [][]row) {
 }
 
 // takeStrip takes the table of which seed is a part, with rows that were drawn at another time. It
-// leaves one that begins with a column of numbers, whose labels may lie outside of the seed's width.
+// leaves one that begins with a column of numbers, if its labels may lie to the left of the seed.
 func (p *page) takeStrip(seed []row) {
 	if p.attempts++; seed[0][0].taken || p.attempts > maxAttempts {
 		return
 	}
 	box, size := boxOf(slices.Concat(seed...)), seed[0].size()
-	leftmost := len(seed[0]) > 2 && p.inside(Box{-math.MaxFloat32, box.Bottom, box.Left, box.Top + size}) == nil
 	for _, body := range p.candidates(p.inside(Box{box.Left - size, -math.MaxFloat32, box.Right + size, math.MaxFloat32})) {
-		if body[0].base() >= box.Bottom && body[len(body)-1].base() <= box.Top && (leftmost || 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body)) {
+		top, bottom := body[0].base(), body[len(body)-1].base()
+		leftmost := len(seed[0]) > 2 && p.inside(Box{-math.MaxFloat32, bottom, box.Left - size, top + size}) == nil
+		if top >= box.Bottom && bottom <= box.Top && (leftmost || 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body)) {
 			p.takeOpen(body)
 		}
 	}

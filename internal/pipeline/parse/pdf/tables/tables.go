@@ -60,6 +60,7 @@ func Find(fragments []Fragment, lines []Box) []Table {
 		return nil
 	}
 	p := &page{pieces: piecesOf(fragments), rules: newRules(lines)}
+	p.skipDisplayType()
 	p.skipCharts()
 	for _, frame := range p.rules.frames() {
 		p.takeFrame(frame)
@@ -78,6 +79,19 @@ func Find(fragments []Fragment, lines []Box) []Table {
 		p.takeOpen(body)
 	}
 	return p.tables
+}
+
+// skipDisplayType keeps initials and the lettering of figures out of tables. They are as tall as
+// several lines, and would join these.
+func (p *page) skipDisplayType() {
+	sizes := make([]float32, len(p.pieces))
+	for i, f := range p.pieces {
+		sizes[i] = f.Size
+	}
+	slices.Sort(sizes)
+	for _, f := range p.pieces {
+		f.taken = f.Size > 3*sizes[len(sizes)/2] && len(*f.family) == 1
+	}
 }
 
 // inside returns the unclaimed pieces whose middle lies in a box.
