@@ -12,6 +12,7 @@ import (
 var (
 	currencyCell = regexp.MustCompile(`^\(?(US|[A-Z])?\p{Sc}\(?$|^\($`)
 	suffixCell   = regexp.MustCompile(`^(\)|%|\) ?%|% ?\))$`)
+	unitCell     = regexp.MustCompile(`^[(\[]?(in )?([TMk]?(EUR|USD|GBP|CHF|JPY|\p{Sc})( ?['’]?000| ?m| ?bn)?|%|[km]?g|t|[kcm]?m[²³23]?|[kM]?Wh?|[hl]|min|°[CF])[)\]]?$`)
 	unitNote     = regexp.MustCompile(`(?i)\bin (\S{1,4} )?(thousands|millions|billions|percent|mio\b|mrd\b|tsd\b|tausend|millionen|[tmk]eur\b|[km]?usd\b|eur\b)|` +
 		`\ben (milliers|millions|miles|millones)|\p{Sc} ?(['’]?000s?\b|m\b|mn\b|bn\b|millions?\)|thousands?\))`)
 )

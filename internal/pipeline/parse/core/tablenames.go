@@ -104,6 +104,9 @@ func continuesNames(row []string, below [][]string) bool {
 			}
 		}
 	}
+	if len(words) > 0 && countOf(words, unitCell.MatchString) == Filled(row) {
+		return true
+	}
 	return len(words)*2 > columns && len(slices.Compact(words)) > 1
 }
 
