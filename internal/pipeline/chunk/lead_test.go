@@ -70,6 +70,7 @@ func TestC4_RowsKeepWhatTheirNumbersMean(t *testing.T) {
 		want, never string // in each chunk with the value 777
 	}{
 		"a row that is wider than a chunk":   {statement("Output (in millions)", "Grain"+strings.Repeat(" | Week", 400)+"\nRye"+strings.Repeat(" | 777", 400)), "Output (in millions)", ""},
+		"a unit below a subheading":          {statement("Item | 2025\nResults:\n| (in thousands)" + rows("777")), "(in thousands)", ""},
 		"a period among the rows":            {statement("Item | Mill\nYear 2025" + rows("1") + "\nYear 2024" + rows("777")), "Year 2024", "Year 2025"},
 		"the same rows below a footnote":     {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | 2024"+rows("777")), "in millions", ""},
 		"other rows below a footnote":        {statement("(in millions)", "Item | 2025"+rows("1"), "The mill stood still in May.", "Item | Staff"+strings.Repeat("\nMillers | 777", 200)), "Staff", "millions"},

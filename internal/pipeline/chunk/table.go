@@ -70,15 +70,9 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 		}
 	}
 	apart := large // start a new chunk, because the previous one lacks the header
-	period := id
+	heads := p.headsOfRows(rows, header.end, id)
 	for i, row := range rows {
-		if i+1 < len(rows) && namesPeriod(text, row, rows[i+1], header.end) {
-			period = id // a chunk that begins here has the row itself
-		}
-		if i > 0 && namesPeriod(text, rows[i-1], row, header.end) {
-			period = p.addHead(nil, 0, p.heads[id].text+strings.TrimSpace(text[max(rows[i-1].start, header.end):rows[i-1].end])+"\n")
-		}
-		size, again := cost(text[row.start:row.end]), period
+		size, again := cost(text[row.start:row.end]), heads[i]
 		if i == 0 && !large {
 			again = leadID // the chunk contains the original header
 		}
@@ -93,10 +87,26 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 	}
 }
 
-// namesPeriod reports whether a row is a subheading with a year, above a row with several cells. It
-// may begin with the table's header, which ends at an offset.
-func namesPeriod(text string, row, next span, headerEnd int) bool {
+// headsOfRows returns what a chunk repeats if it begins with each row: the table's head, a unit
+// among the first rows, and the last subheading with a year. The first row may begin with the header,
+// which ends at an offset.
+func (p *packer) headsOfRows(rows []span, headerEnd, table int) []int {
+	const unitRows = 3
+	line := func(i int) string { return strings.TrimSpace(p.doc.Text[max(rows[i].start, headerEnd):rows[i].end]) }
 	hasCells := func(s string) bool { return strings.Contains(s, " | ") || strings.Contains(s, "; ") }
-	line := text[max(row.start, headerEnd):row.end]
-	return len(line) <= maxNameBytes && !hasCells(line) && !strings.Contains(line, ": ") && hasCells(text[next.start:next.end]) && year.MatchString(line)
+	heads, next := make([]int, len(rows)), table
+	for i := range rows {
+		heads[i] = next
+		switch text := line(i); {
+		case i+1 == len(rows) || i >= unitRows && hasCells(text) || len(text) > maxHeaderBytes || p.heads[table].cost+cost(text) > p.maxPlain*2/3:
+		case i < unitRows && !strings.Contains(text, ": ") && unitPhrase.MatchString(text) && !figure.MatchString(text):
+			table = p.addHead(nil, 0, p.heads[table].text+text+"\n")
+			next = p.addHead(nil, 0, p.heads[next].text+text+"\n")
+		case len(text) <= maxNameBytes && !hasCells(text) && !strings.Contains(text, ": ") && hasCells(line(i+1)) && year.MatchString(text):
+			if heads[i], next = table, table; p.chargeRepeat(len(p.heads[table].text)) { // each is a copy
+				next = p.addHead(nil, 0, p.heads[table].text+text+"\n")
+			}
+		}
+	}
+	return heads
 }
