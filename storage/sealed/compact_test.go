@@ -91,7 +91,7 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 			sc := journal.Scope{Tenant: "acme", UID: uid}
 			a, b := journal.Attempt{Scope: sc, Document: "d", ID: "a"}, journal.Attempt{Scope: sc, Document: "e", ID: "b"}
 			check(t, s.PutChunks(ctx, f, a, chunks[:1]), s.PutChunks(ctx, f, b, chunks[1:]), s.PutVectors(ctx, f, sc, "m", vectors), s.PutVectors(ctx, f, sc, "other", vectors))
-			rows, err := s.Inner.SealedRows(ctx, "acme", journal.SealedVectors, []byte{}, nil, 1)
+			rows, err := s.SealedRows(ctx, "acme", journal.SealedVectors, []byte{}, nil, 1)
 			check(t, err)
 			if got := [2]int{len(rows[0].At[0]), len(rows[0].At[2])}; got != want {
 				t.Errorf("%s: uid and hash have %v characters, want %v", uid, got, want)
