@@ -37,7 +37,7 @@ type lead struct {
 func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 	b, text := blocks[i], p.doc.Text
 	lines, followsTable := p.linesAbove(blocks, i)
-	labels := rowLabels(text[max(b.Start, b.Header):b.End])
+	labels := rowLabels(text[min(max(b.Start, b.Header), b.End):b.End])
 	// One note often covers several tables, such as one for each year.
 	related := p.last.section == len(p.paths) && (followsTable || sharesRows(labels, p.last.labels))
 	header := text[b.Start:max(b.Start, b.Header)]
