@@ -92,6 +92,7 @@ func TestC4_InvariantsHoldForAnyDocument(t *testing.T) {
 	word := rapid.OneOf(
 		rapid.StringMatching(`[A-Za-zäß]{1,9}[.,!?]?`),
 		rapid.SampledFrom([]string{"e.g.", "粮仓。", "小麦", "ข้าวสาลี", "…", "a_b.c", "\n\n", "\n", "|", "\u2029", "\u200b", "”", "."}),
+		rapid.SampledFrom([]string{"\n2025\n", "\n(in millions)\n", "a | 1 | 2\n", "|"}),
 		rapid.StringN(0, 12, -1),
 		rapid.Map(rapid.IntRange(1, 400), func(n int) string { return strings.Repeat("z", n) }),
 	)

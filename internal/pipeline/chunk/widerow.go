@@ -152,7 +152,7 @@ func (w *wideRows) context(key name, from, to int) string {
 	if from > 0 {
 		b.WriteString(key.text)
 	}
-	return b.String()
+	return strings.TrimLeft(b.String(), " ") // the first name may be empty
 }
 
 // nameCost returns the total size of a column's names.
