@@ -48,7 +48,7 @@ func (p *packer) addCode(b pipeline.Block) {
 			p.addUnit(b, line, size, false).depth = depth
 			continue
 		}
-		for i, piece := range pieces(text, line, p.maxPlain, nil) {
+		for i, piece := range pieces(text, trim(text, line), p.maxPlain, nil) {
 			if i == 0 {
 				piece.start = line.start
 			}
