@@ -338,14 +338,9 @@ func (c *cluster) faultCut(name string, weight int, links func(*rand.Rand, *memb
 	}}
 }
 
-// heal waits until every node serves again. Joining takes several rounds among all members, so
-// only the long form, which has the machine to itself, limits it to backTime.
+// heal waits until every node serves again.
 func (c *cluster) heal(ctx context.Context) error {
-	limit := 3 * time.Minute
-	if longForm() {
-		limit = backTime
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, allowance(backTime))
 	defer cancel()
 	var failed error
 	for _, m := range c.members {

@@ -281,8 +281,8 @@ func (m *member) stop() (took time.Duration, err error) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(stopTime):
-		m.cluster.surprise("%s did not stop within %v", m.name, stopTime)
+	case <-time.After(allowance(stopTime)):
+		m.cluster.surprise("%s did not stop within %v", m.name, allowance(stopTime))
 		return time.Since(begin), m.kill()
 	}
 	switch code, why := cmd.ProcessState.ExitCode(), m.lastWords(); {

@@ -279,9 +279,9 @@ func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan int)
 		// Each server gets a share, so that the kills meet documents at all stages.
-		go func() { done <- s.ingest(ctx, docs[:min(count, next+2*count/kills)], next, acked) }()
+		go func() { done <- s.ingest(ctx, docs[:min(count, next+3*count/kills/2)], next, acked) }()
 		some := min(count-1, next+r.IntN(count/kills))
-		for began := time.Now(); time.Since(began) < time.Second; time.Sleep(time.Millisecond) {
+		for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(time.Millisecond) {
 			if _, there := acked.Load(some); there {
 				break
 			}

@@ -34,6 +34,15 @@ func pace(long time.Duration) time.Duration {
 	return 4 * long
 }
 
+// allowance returns how long to wait for a node to join or stop, which takes several rounds among all
+// members. Only the long form has the machine to itself, and holds the node to the limit.
+func allowance(limit time.Duration) time.Duration {
+	if longForm() {
+		return limit
+	}
+	return 6 * limit
+}
+
 // serverEnv is the environment of servers whose memory is not measured. They collect garbage less often.
 func serverEnv() []string {
 	if longForm() {

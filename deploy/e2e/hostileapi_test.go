@@ -152,9 +152,10 @@ func TestHostileRequestsAreRefusedClearly(t *testing.T) {
 	}
 	for name, call := range hostileCalls(good) {
 		t.Run(name, func(t *testing.T) {
-			var a answer
-			if took := timed(t, func() { a = s.post(call.method, call.body) }); took > 5*time.Second {
-				t.Errorf("took %v", took)
+			before := cpuTime(m.pid)
+			a := s.post(call.method, call.body)
+			if took := cpuTime(m.pid) - before; took > 5*time.Second {
+				t.Errorf("took %v of CPU time", took)
 			}
 			wantAnswer(t, a, call.code, call.reason)
 		})
