@@ -49,7 +49,7 @@ func (s *Store) PutPoints(ctx context.Context, a journal.Attempt, model string, 
 		of := shape{p.Space, len(p.Vectors[0])}
 		byShape[of] = append(byShape[of], &qd.PointStruct{Id: idOf(a.Scope, a.ID, p.Ordinal), Vectors: qd.NewVectorsMulti(p.Vectors),
 			Payload: map[string]*qd.Value{fieldTenant: qd.NewValueString(a.Tenant), fieldKB: qd.NewValueString(a.UID),
-				fieldDocument: qd.NewValueString(a.Document), fieldAttempt: qd.NewValueString(a.ID), fieldChunk: qd.NewValueInt(int64(p.Ordinal))}})
+				fieldDocument: qd.NewValueString(a.Document), fieldAttempt: qd.NewValueString(encodeAttempt(a.ID)), fieldChunk: qd.NewValueInt(int64(p.Ordinal))}})
 		bytes[of] += 4 * len(p.Vectors) * of.dims
 		if len(byShape[of]) == writePoints || bytes[of] >= writeBytes {
 			if err := flush(of); err != nil {
@@ -99,7 +99,7 @@ func (s *Store) CountPoints(ctx context.Context, a journal.Attempt, model string
 	for _, name := range names {
 		within, cancel := writing(ctx) // it waits behind writes
 		r, err := s.points.Count(within, &qd.CountPoints{CollectionName: name, Exact: qd.PtrOf(true),
-			Filter: of(a.Scope, qd.NewMatchKeyword(fieldAttempt, a.ID))})
+			Filter: of(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID)))})
 		cancel()
 		if err != nil && !missing(err) {
 			return 0, failure(ctx, err)
@@ -128,7 +128,7 @@ func (s *Store) AttemptPoints(ctx context.Context, sc journal.Scope, model strin
 			return nil, failure(ctx, err)
 		}
 		for _, h := range r.GetHits() {
-			out[h.GetValue().GetStringValue()] += int(h.GetCount())
+			out[decodeAttempt(h.GetValue().GetStringValue())] += int(h.GetCount())
 		}
 	}
 	return out, nil
@@ -139,7 +139,7 @@ const deleteAtOnce = 1000
 
 // DeletePoints implements [journal.VectorStore].
 func (s *Store) DeletePoints(ctx context.Context, sc journal.Scope, attempts []string) error {
-	return s.deleteOf(ctx, sc, fieldAttempt, attempts)
+	return s.deleteOf(ctx, sc, fieldAttempt, encodeAttempts(attempts))
 }
 
 // DeleteDocumentPoints implements [journal.VectorStore].

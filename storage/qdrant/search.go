@@ -65,7 +65,7 @@ func refsOf(sc journal.Scope, refs []journal.PointRef) (ids []*qd.PointId, names
 }
 
 func refOf(payload map[string]*qd.Value) journal.PointRef {
-	return journal.PointRef{Document: payload[fieldDocument].GetStringValue(), Attempt: payload[fieldAttempt].GetStringValue(),
+	return journal.PointRef{Document: payload[fieldDocument].GetStringValue(), Attempt: decodeAttempt(payload[fieldAttempt].GetStringValue()),
 		Ordinal: int(payload[fieldChunk].GetIntegerValue())}
 }
 
@@ -78,9 +78,9 @@ func queries(name string, sc journal.Scope, vector []float32, q journal.NearestQ
 		switch {
 		case len(q.Attempts) == 0:
 		case q.Except:
-			filter.MustNot = []*qd.Condition{qd.NewMatchKeywords(fieldAttempt, q.Attempts...)}
+			filter.MustNot = []*qd.Condition{qd.NewMatchKeywords(fieldAttempt, encodeAttempts(q.Attempts)...)}
 		default:
-			filter.Must = append(filter.Must, qd.NewMatchKeywords(fieldAttempt, q.Attempts...))
+			filter.Must = append(filter.Must, qd.NewMatchKeywords(fieldAttempt, encodeAttempts(q.Attempts)...))
 		}
 		out = append(out, &qd.QueryPoints{CollectionName: name, Query: nearest, Filter: filter, Limit: qd.PtrOf(uint64(q.Limit)),
 			WithPayload: qd.NewWithPayloadInclude(fieldDocument, fieldAttempt, fieldChunk),
