@@ -119,6 +119,12 @@ tags:
       A full restore needs no server: see granary backup restore.
 
       For operators.
+  - name: BucketService
+    description: |-
+      Manages the S3-compatible bucket that stores source files. Requires an operator credential. Works
+      on any node and on a standalone server.
+
+      For operators.
   - name: ClusterService
     description: |-
       Inspects and manages the cluster. Requires an operator credential, which the tenant APIs do not
@@ -4939,6 +4945,130 @@ paths:
                 $ref: "#/components/schemas/RestoreBackupResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.BucketService/GetBucket:
+    post:
+      tags:
+        - BucketService
+      operationId: getBucket
+      summary: Checks the bucket and counts its objects
+      description: |-
+        Checks the bucket and counts its objects.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetBucketRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetBucketResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.BucketService/MoveSources:
+    post:
+      tags:
+        - BucketService
+      operationId: moveSources
+      summary: Moves existing source files to the bucket or back to the database, without downtime
+      description: |-
+        Moves existing source files to the bucket or back to the database, without downtime. Streams its
+        progress every second. After an interruption, call it again: moved files are skipped. Errors:
+        FAILED_PRECONDITION (BUCKET_NOT_CONFIGURED, UPGRADE_UNFINISHED), UNAVAILABLE (BUCKET_UNAVAILABLE).
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/MoveSourcesRequest"
+            example:
+              target: SOURCE_LOCATION_DATABASE
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/MoveSourcesResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.BucketService/SweepBucket:
+    post:
+      tags:
+        - BucketService
+      operationId: sweepBucket
+      summary: Deletes the objects of deleted files, orphaned objects and unfinished multipart uploads
+      description: |-
+        Deletes the objects of deleted files, orphaned objects and unfinished multipart uploads. The
+        server also does this on a schedule. Streams its progress every second.
+
+        Errors: UNAVAILABLE
+        (BUCKET_UNAVAILABLE; UNAVAILABLE during a backup).
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SweepBucketRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/SweepBucketResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.BucketService/AdoptBucket:
+    post:
+      tags:
+        - BucketService
+      operationId: adoptBucket
+      summary: Lets a copy of a cluster delete the objects that the original wrote
+      description: |-
+        Lets a copy of a cluster delete the objects that the original wrote. Call it only if the original
+        will never run again.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/AdoptBucketRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/AdoptBucketResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.ClusterService/ListNodes:
     post:
       tags:
@@ -5677,6 +5807,15 @@ components:
         replaced:
           description: The source replaced an existing source for the same document.
           type: boolean
+    AdoptBucketRequest:
+      type: object
+    AdoptBucketResponse:
+      type: object
+      properties:
+        adoptedCount:
+          description: Number of objects that this cluster now owns and did not before.
+          type: string
+          format: int64
     Advice:
       description: A recommendation for the operator.
       type: object
@@ -5684,7 +5823,8 @@ components:
         reason:
           description: |-
             A stable code: INDEX_MISSING, INDEX_UNUSED, TABLE_BLOATED, TABLE_SCANNED, POOL_WAITS,
-            CONNECTIONS_SHORT, RERANKING_IDLE or REPLICATION_ASYNCHRONOUS. Later versions may add values.
+            CONNECTIONS_SHORT, RERANKING_IDLE, REPLICATION_ASYNCHRONOUS or AUDIT_UNBOUNDED. Later versions
+            may add values.
           type: string
         subject:
           description: |-
@@ -8386,6 +8526,8 @@ components:
                       - AUDIT_BROKEN
                       - AUDIT_UNAVAILABLE
                       - BACKUP_INVALID
+                      - BUCKET_NOT_CONFIGURED
+                      - BUCKET_UNAVAILABLE
                       - BUSY
                       - CHECKPOINT_NOT_FOUND
                       - CLUSTER_MOVING
@@ -9246,6 +9388,45 @@ components:
       properties:
         apiKey:
           $ref: "#/components/schemas/ApiKey"
+    GetBucketRequest:
+      type: object
+    GetBucketResponse:
+      type: object
+      properties:
+        location:
+          description: Where this node stores objects, such as s3://granary/production. Empty if it has no bucket.
+          type: string
+        problem:
+          description: Why the bucket is unavailable. Empty if it works.
+          type: string
+        warnings:
+          description: Conditions that keep erased data or delay erasures, such as versioning.
+          type: array
+          items:
+            type: string
+        receivesUploads:
+          description: Whether this node stores new source files in the bucket.
+          type: boolean
+        objectCount:
+          description: Number of source files in the bucket.
+          type: string
+          format: int64
+        objectBytes:
+          description: Their stored size.
+          type: string
+          format: int64
+        deletedCount:
+          description: Number of objects that wait for their deletion.
+          type: string
+          format: int64
+        uploadingCount:
+          description: Number of uploads that are in progress or were interrupted.
+          type: string
+          format: int64
+        inheritedCount:
+          description: Number of objects that belong to the cluster from which this one was copied; see AdoptBucket.
+          type: string
+          format: int64
     GetCheckpointRequest:
       type: object
       properties:
@@ -11299,6 +11480,36 @@ components:
             number, and must fit a signed or unsigned 64-bit integer or a double. A response sets it beside
             number for integers from 2^53 on, which a double cannot tell apart.
           type: string
+    MoveSourcesRequest:
+      type: object
+      properties:
+        target:
+          $ref: "#/components/schemas/SourceLocation"
+          description: Where to move the files.
+    MoveSourcesResponse:
+      description: The progress of a move. The last message has the result.
+      type: object
+      properties:
+        totalCount:
+          description: Number of files to check, as of the start.
+          type: string
+          format: int64
+        checkedCount:
+          description: Number of files checked so far.
+          type: string
+          format: int64
+        movedCount:
+          description: Number of files moved so far.
+          type: string
+          format: int64
+        movedBytes:
+          description: Their stored size.
+          type: string
+          format: int64
+        damagedCount:
+          description: Number of files whose stored bytes are missing or damaged. They are left where they are.
+          type: string
+          format: int64
     Node:
       description: A cluster node.
       type: object
@@ -13210,6 +13421,17 @@ components:
           format: int32
           minimum: 0
           maximum: 5000
+    SourceLocation:
+      description: |-
+        Where a source file is stored.
+
+        - `SOURCE_LOCATION_BUCKET`: In the bucket. Files up to bucket.minBytes stay in the database.
+        - `SOURCE_LOCATION_DATABASE`: In PostgreSQL or the embedded store.
+      type: string
+      enum:
+        - SOURCE_LOCATION_UNSPECIFIED
+        - SOURCE_LOCATION_BUCKET
+        - SOURCE_LOCATION_DATABASE
     StateCount:
       type: object
       properties:
@@ -13353,6 +13575,34 @@ components:
       properties:
         tenant:
           $ref: "#/components/schemas/Tenant"
+    SweepBucketRequest:
+      type: object
+      properties:
+        immediately:
+          description: |-
+            Ignores bucket.keep_deleted, and also ends the uploads that are in progress, which fail with a
+            retryable error. A database that is later restored to an earlier time lacks these objects.
+          type: boolean
+    SweepBucketResponse:
+      description: The progress of a sweep. The last message has the result.
+      type: object
+      properties:
+        listedCount:
+          description: Number of objects listed so far.
+          type: string
+          format: int64
+        orphanCount:
+          description: Number of listed objects that the database did not know. They are deleted after bucket.keep_deleted.
+          type: string
+          format: int64
+        deletedCount:
+          description: Number of objects deleted.
+          type: string
+          format: int64
+        abortedCount:
+          description: Number of unfinished multipart uploads aborted.
+          type: string
+          format: int64
     Tenant:
       description: "A tenant: an isolated customer account with its own data, keys and limits."
       type: object
