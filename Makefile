@@ -53,9 +53,8 @@ test-mcp: ## Ask a server with each package for assistants, those for Python inc
 	GRANARY_TEST_MCP=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GO) test -count 1 -run TestAssistants ./deploy/e2e
 
 .PHONY: test-console
-test-console: build ## Run the browser tests at both widths in both colour schemes, with screenshots
-	@deploy/console.sh tools
-	cd gateway/console/web && npx playwright test --workers=2
+test-console: ## Run the browser tests at both widths in both colour schemes, with screenshots
+	CONSOLE_TEST_QUICK=0 $(GO) test -count 1 -vet=off -timeout 30m -v -run TestTheConsole ./deploy/e2e
 
 .PHONY: test-short
 test-short: ## Run the quick tests: no cluster, database or second program, no race detector

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,7 +28,8 @@ func TestTheConsole_J1_J3(t *testing.T) {
 	python := filepath.Join(root, "clients", "python", "src") + string(os.PathListSeparator) + pythonTools(t, "clients").dir
 	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test", "--workers=2")
 	c.Dir = filepath.Join(root, "gateway", "console", "web")
-	c.Env = append(os.Environ(), "CONSOLE_TEST_BINARY="+binary, "CONSOLE_TEST_QUICK=1", "PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
+	c.Env = append(os.Environ(), "CONSOLE_TEST_BINARY="+binary, "CONSOLE_TEST_QUICK="+cmp.Or(os.Getenv("CONSOLE_TEST_QUICK"), "1"),
+		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
 	out, err := c.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
