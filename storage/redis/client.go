@@ -100,6 +100,9 @@ func (c *Client) hint(err error) string {
 	switch {
 	case c.config.TLS != nil && ok && late.Timeout(): // Redis waits for the end of a line
 		return "the server is unavailable or does not use TLS at this address (check redis.tls): "
+	case c.config.TLS != nil && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)):
+		// In TLS 1.3 the server rejects a certificate after the client's handshake, and its reset can overtake the alert.
+		return "the server closed the connection (check redis.cert_file, then check redis.tls): "
 	case c.config.TLS == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
 		return "the server closed the connection and may require TLS (check redis.tls): "
 	}
