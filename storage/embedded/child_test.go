@@ -217,6 +217,15 @@ func childFailing(ctx context.Context, s *Store, fill func(int64) error) (int64,
 	if !errors.Is(err, journal.ErrInDoubt) {
 		return 0, fmt.Errorf("a commit the disk refused answered %w", err)
 	}
+	// The limit is for each file, and a checkpoint may empty the log now. Below the size of one event, no commit fits.
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
+		return 0, err
+	}
+	limit.Cur = 64 << 10
+	if err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &limit); err != nil {
+		return 0, err
+	}
 	if err := fill(head); !errors.Is(err, journal.ErrInDoubt) && !errors.Is(err, journal.ErrUnavailable) {
 		return 0, fmt.Errorf("a commit on a full disk answered %w", err)
 	}
