@@ -143,11 +143,11 @@ race=(
 long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
 
 # Tests that use internal/testsize run at full size without the detector, and reduced or not at all
-# with it. So does the conformance suite of stores. sized prints the folder and the name of each.
+# with it. So do the conformance suites of stores. sized prints the folder and the name of each.
 sized() {
 	find . -name '*_test.go' -not -path './tools/*' -not -path './deploy/e2e/*' -not -path './build/*' -print0 | xargs -0 awk '
 		/^(func|var|const|type) / { name = $2; sub(/\(.*/, "", name) }
-		/testsize\.[A-Z]|storagetest\.Run\(/ { dir = FILENAME; sub(/\/[^\/]*$/, "", dir); print dir, name }'
+		/testsize\.[A-Z]|storagetest\.Run(Blobs)?\(/ { dir = FILENAME; sub(/\/[^\/]*$/, "", dir); print dir, name }'
 }
 
 # run_sized fails if a helper calls testsize, because its tests would never run at full size.
