@@ -16,8 +16,8 @@
 //	footprint  O3  bytes that a text takes in PostgreSQL and its write-ahead log
 //	audit      O3  bytes of audit log that a search takes in PostgreSQL
 //
-// The modes scale, failover, engine, lancedb, permissions, cluster, backup, footprint and audit run the server binary. The modes ingest and idle
-// build a node without its gateway in this process (rig.go).
+// The modes ingest and idle build a node without its gateway in this process (rig.go). The others,
+// except placement and quota, run the server binary.
 //
 // Standard output gets rows of a Markdown table: workload, figure, peer or limit, ratio,
 // setting. Notes go to standard error. CPU times include parse workers. The exit code
