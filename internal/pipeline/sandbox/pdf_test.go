@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"runtime"
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
@@ -63,15 +62,6 @@ func wantOCRToResume(t *testing.T, p *Pool) {
 	if out, err := p.Parse(t.Context(), request); err != nil || out.Text != "Call 1\n\nCall 3" {
 		t.Errorf("%+v, %v", out, err)
 	}
-}
-
-func TestParserThatPanicsForWantOfMemoryIsOUTOFMEMORY(t *testing.T) {
-	if runtime.GOOS != "linux" || testsize.Race {
-		t.Skip("memory is capped on Linux; the race detector has its own needs")
-	}
-	p := newPool(t, "parse-worker", Config{MemoryBytes: 128 << 20})
-	_, err := ask(t, p, "a.pdf", tinyPDF)
-	wantReason(t, err, parse.ReasonOutOfMemory)
 }
 
 func BenchmarkFirstPDFOfANewWorkerFromTheCache(b *testing.B) {

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/testsize"
 )
 
 // The test binary is its own worker: with "parse-worker" it is the real one,
@@ -66,6 +68,11 @@ func misbehave(in parse.Input, jobs int) (*pipeline.Parsed, error) {
 			}
 			sink = append(sink, b)
 		}
+	case "recovered-near-the-limit":
+		sink = append(sink, bytes.Repeat([]byte{1}, DefaultMemory/4*3))
+		fallthrough
+	case "recovered":
+		return nil, parseError(parse.ReasonCrashed, "the parser failed on this file", false, nil)
 	case "spin":
 		for {
 			runtime.Gosched()
@@ -213,6 +220,17 @@ func TestMemoryBombIsKilledAndReported(t *testing.T) {
 		t.Errorf("the server grew from %d to %d bytes", before.Sys, after.Sys)
 	}
 	wantText(t, p, "ok", "")
+}
+
+func TestParserThatPanicsNearTheMemoryLimitIsOutOfMemory(t *testing.T) {
+	if runtime.GOOS != "linux" || testsize.Race {
+		t.Skip("peak memory is known on Linux; the race detector multiplies it")
+	}
+	p := newPool(t, "hostile-worker", Config{})
+	_, err := ask(t, p, "recovered-near-the-limit", "")
+	wantReason(t, err, parse.ReasonOutOfMemory)
+	_, err = ask(t, p, "recovered", "")
+	wantReason(t, err, parse.ReasonCrashed)
 }
 
 func TestKernelRefusesMemoryBeyondTheLimit(t *testing.T) {
