@@ -12,6 +12,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"runtime"
 	"syscall"
 	"testing"
@@ -88,6 +89,10 @@ func Free(ctx context.Context, port int) bool {
 	// A child that is forked while the probe is open keeps the port bound until it execs, which
 	// takes long on a busy machine. On some other systems, package net takes this lock itself.
 	if runtime.GOOS == "linux" {
+		// Package os forks once without that lock, to detect pidfd support. This makes it do so now.
+		if self, err := os.FindProcess(os.Getpid()); err == nil {
+			_ = self.Release() // never fails on Linux
+		}
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}
