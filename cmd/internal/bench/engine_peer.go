@@ -46,6 +46,7 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 	ours, err := r.nearest(t, r.server.cpu, func(question string) (texts []string, err error) {
 		req := r.request(byVectors)
 		req.Query, req.Retrieval.Diversity = question, new(0.0)
+		req.Retrieval.TypoTolerance = new(false) // a corrected query has another vector than the truth was computed for
 		res, err := r.server.search(ctx, req)
 		for _, h := range res.GetHits() {
 			texts = append(texts, h.GetText())
