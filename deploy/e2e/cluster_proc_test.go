@@ -117,7 +117,7 @@ func (c *cluster) startPostgres(t *testing.T, o clusterOptions) {
 	home, err := copyPostgresTemplate()
 	pgtest.SkipWithout(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(home)) })
-	options := pgtest.Options{Home: home, TCP: true, Fsync: o.fsync, Settings: []string{"autovacuum_naptime=1min"}}
+	options := pgtest.Options{Home: home, TCP: true, Fsync: o.fsync}
 	within := func(do func() error) error { return do() }
 	if c.network != nil {
 		options.Settings = append(options.Settings, "listen_addresses=127.0.0.1,"+c.network.address(postgresHost))

@@ -159,7 +159,7 @@ func (s *Server) arguments() []string {
 	settings := []string{
 		"listen_addresses=" + listen, "fsync=" + onOff[s.opts.Fsync], "full_page_writes=" + onOff[s.opts.Fsync],
 		"max_connections=200", "shared_buffers=64MB", "logging_collector=off", "log_destination=stderr",
-		"autovacuum_naptime=5s", "max_wal_size=512MB", "timezone=UTC",
+		"max_wal_size=512MB", "timezone=UTC",
 	}
 	for _, set := range append(settings, s.opts.Settings...) {
 		args = append(args, "-c", set)
