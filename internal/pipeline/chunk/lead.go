@@ -19,9 +19,13 @@ const (
 var (
 	unitPhrase = regexp.MustCompile(`(?i)\b(thousands|millions|billions|in (thousand|million|billion|percent|tausend|millionen|%|[$€£]|usd|eur|gbp|chf)|` +
 		`tsd|mio|mrd|teur|milliers|millones|miles de|000s)\b|[$€£'’]000\b|[$€£] ?(m|bn|k)\)|单位|単位`)
+	unitWords    = regexp.MustCompile(`(?i)\([^()]*\b(thousands|millions|billions)\b[^()]*\)|\bin (thousands|millions|billions)\b`)
 	year         = regexp.MustCompile(`\b(19|20)\d\d\b`)
 	figure       = regexp.MustCompile(`\d[.,]\d|[|:] \W{0,3}(\d{1,3}|\d{5,})[ )%]*(\||;|\n|$)`)
 	captionStart = regexp.MustCompile(`^\W*(?i:table|tab\.|tabelle|tableau|tabla|tabella|exhibit|schedule|表) ?[A-Z]{0,2}[-.]?\d`)
+	introduction = regexp.MustCompile(`(?i)\b(following tables?|tables? below|folgenden? tabelle|tableau suivant|siguiente tabla)\b`)
+	// balanceRow matches the label of a row that opens a period, as in a statement of equity.
+	balanceRow = regexp.MustCompile(`^(?i:balances?|equity|outstanding|as of|as at|at|stand|saldo|solde)\b[^|;]{0,40}\b(19|20)\d\d\b`)
 )
 
 // lead is the lead of a table, and what a continuation on the next page is recognized by.
@@ -52,6 +56,9 @@ func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 	room := p.maxPlain / 3
 	for _, unit := range []bool{true, false} {
 		for _, line := range lines {
+			if unit && cost(text[line.start:line.end]) > room {
+				line = p.unitOf(line)
+			}
 			if size := cost(text[line.start:line.end]); p.statesUnit(line) == unit && size <= room {
 				kept, room = append(kept, line), room-size
 			}
@@ -65,7 +72,10 @@ func (p *packer) leadOf(blocks []pipeline.Block, i int) []span {
 // linesAbove returns the lines above table i that may be its lead, the nearest first, and whether
 // another table is above these.
 func (p *packer) linesAbove(blocks []pipeline.Block, i int) (lines []span, followsTable bool) {
-	for k := i - 1; k >= max(i-maxLeadBlocks, 0) && blocks[k].Page == blocks[i].Page; k-- {
+	for k := i - 1; k >= max(i-maxLeadBlocks, 0); k-- {
+		if blocks[k].Page != blocks[i].Page {
+			return append(lines, p.leadBeforePageBreak(blocks[:k+1])...), false
+		}
 		line, more := p.leadLine(blocks[k], k == i-1)
 		inPath := blocks[k].Kind == pipeline.BlockHeading && slices.Contains(p.paths[len(p.paths)-1], headingText(p.doc.Text[blocks[k].Start:blocks[k].End]))
 		if line.start < line.end && !inPath {
@@ -76,6 +86,31 @@ func (p *packer) linesAbove(blocks []pipeline.Block, i int) (lines []span, follo
 		}
 	}
 	return lines, false
+}
+
+// leadBeforePageBreak returns the sentence at the end of blocks that introduces a table, if there is
+// one. A page number may follow it.
+func (p *packer) leadBeforePageBreak(blocks []pipeline.Block) []span {
+	for _, b := range slices.Backward(blocks[max(len(blocks)-2, 0):]) {
+		if !strings.ContainsFunc(p.doc.Text[b.Start:b.End], unicode.IsLetter) {
+			continue
+		}
+		line, _ := p.leadLine(b, true)
+		if text := p.doc.Text[line.start:line.end]; strings.HasSuffix(text, ":") || introduction.MatchString(text) {
+			return []span{line}
+		}
+		break
+	}
+	return nil
+}
+
+// unitOf returns the words of a line that state its unit, such as "(in millions of euros)".
+func (p *packer) unitOf(line span) span {
+	at := unitWords.FindStringIndex(p.doc.Text[line.start:line.end])
+	if at == nil {
+		return line
+	}
+	return span{line.start + at[0], line.start + at[1]}
 }
 
 // rowLabels returns the first cells of the first rows, without their digits.
@@ -127,6 +162,11 @@ func (p *packer) leadLine(b pipeline.Block, adjacent bool) (line span, more bool
 	all := sentences(p.doc.Text, whole, nil)
 	if n := len(all) - 1; n >= 0 && (p.statesUnit(all[n]) || adjacent && strings.HasSuffix(text, ":")) {
 		return all[n], false
+	}
+	for _, s := range slices.Backward(all) {
+		if introduction.MatchString(p.doc.Text[s.start:s.end]) {
+			return s, false
+		}
 	}
 	return span{}, false
 }

@@ -88,8 +88,8 @@ func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 }
 
 // headsOfRows returns what a chunk repeats if it begins with each row: the table's head, a unit
-// among the first rows, and the last subheading with a year. The first row may begin with the header,
-// which ends at an offset.
+// among the first rows, and the last subheading or opening balance with a year. The first row may begin
+// with the header, which ends at an offset.
 func (p *packer) headsOfRows(rows []span, headerEnd, table int) []int {
 	const unitRows = 3
 	line := func(i int) string { return strings.TrimSpace(p.doc.Text[max(rows[i].start, headerEnd):rows[i].end]) }
@@ -97,7 +97,11 @@ func (p *packer) headsOfRows(rows []span, headerEnd, table int) []int {
 	heads, next := make([]int, len(rows)), table
 	for i := range rows {
 		heads[i] = next
-		switch text := line(i); {
+		text := line(i)
+		if label := balanceRow.FindString(text); label != "" {
+			text = label // counts as a subheading
+		}
+		switch {
 		case i+1 == len(rows) || i >= unitRows && hasCells(text) || len(text) > maxHeaderBytes || p.heads[table].cost+cost(text) > p.maxPlain*2/3:
 		case i < unitRows && !strings.Contains(text, ": ") && unitPhrase.MatchString(text) && !figure.MatchString(text):
 			table = p.addHead(nil, 0, p.heads[table].text+text+"\n")
