@@ -63,6 +63,7 @@ func TestTablesBecomeGrids_K4(t *testing.T) {
 			"| Lamp |  | 3 |\n| Rope | B\\|1 | 4; per metre |\n| Oil |  |  |",
 		"(in millions)\nSales; 2025: 9\nCosts:\nLess: tax; 2025: (2)\nAudited.": "(in millions)\n\n|  | 2025 |\n| --- | --- |\n" +
 			"| Sales | 9 |\n| Costs: |  |\n| Less: tax | (2) |\n\nAudited.",
+		"| 2025\nAssets\nCurrent\nCash | 7\nAudited.\nIn euros.": "|  | 2025 |\n| --- | --- |\n| Assets |  |\n| Current |  |\n| Cash | 7 |\n\nAudited.\n\nIn euros.",
 		"Room: 12\nFloor: 3":       "|  |  |\n| --- | --- |\n| Room | 12 |\n| Floor | 3 |",
 		"| 2024 | 2025\nRye | | 7": "|  | 2024 | 2025 |\n| --- | --- | --- |\n| Rye |  | 7 |",
 		"A: 1; B: 2\nC: 3; D: 4":   "| A | B |\n| --- | --- |\n| 1 | 2 |\n\n| C | D |\n| --- | --- |\n| 3 | 4 |",

@@ -14,6 +14,8 @@ const (
 	maxColumns = 64
 	// maxNameBytes is the length of the longest text that is taken for a column's name.
 	maxNameBytes = 400
+	// maxSubheadings is how many lines without cells may lie between two rows of one grid.
+	maxSubheadings = 8
 )
 
 var delimiterRow = regexp.MustCompile(`^\|?( *:?-+:? *\|)+( *:?-+:? *)?$`)
@@ -45,7 +47,7 @@ func renderTables(text string) string {
 		case row[0].name != "" && (w.form == formKeyed || w.form == formNone && i+1 < len(lines) && isPair(rows[i+1], lines[i+1])):
 			w.begin(formKeyed, []string{"", ""})
 			w.rows = append(w.rows, []string{row[0].name, row[0].value})
-		case w.form != formNone && i+1 < len(lines) && w.continuesWith(rows[i+1], lines[i+1]):
+		case w.form != formNone && w.continuesIn(rows[i+1:], lines[i+1:]):
 			w.rows = append(w.rows, []string{line}) // a subheading
 		default:
 			w.flush()
@@ -140,12 +142,17 @@ func (w *tableWriter) begin(form tableForm, columns []string) bool {
 	return true
 }
 
-// continuesWith reports whether a line is a row of the open grid.
-func (w *tableWriter) continuesWith(row []field, line string) bool {
-	if w.form == formBars {
-		return len(splitBars(line)) > 1
+// continuesIn reports whether the next of these lines, after further subheadings, is a row of the open grid.
+func (w *tableWriter) continuesIn(rows [][]field, lines []string) bool {
+	for i, line := range lines[:min(len(lines), maxSubheadings)] {
+		if len(splitBars(line)) > 1 && w.form == formBars || w.form == formNamed && w.sharesColumn(rows[i]) {
+			return true
+		}
+		if len(rows[i]) > 1 || strings.TrimSpace(line) == "" {
+			break
+		}
 	}
-	return w.form == formNamed && w.sharesColumn(row)
+	return false
 }
 
 func (w *tableWriter) sharesColumn(row []field) bool {
