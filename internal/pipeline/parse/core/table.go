@@ -250,13 +250,19 @@ func (t *TableText) bars(lim Limits, cells []string, from int) error {
 			t.WriteString(" | ")
 		}
 		t.WriteString(strings.Repeat("| ", owed))
-		t.WriteString(cell)
+		t.WriteString(WithoutSeparators(cell))
 		if err := t.within(lim); err != nil {
 			return err
 		}
 		owed, wrote = 0, true
 	}
 	return nil
+}
+
+// WithoutSeparators removes the spaces around the bars in a cell. They would read as column separators,
+// and move the following values under the wrong headers.
+func WithoutSeparators(cell string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(cell, " |", "|"), "| ", "|")
 }
 
 // namedRow writes each value behind the name of its column, that of a merged cell

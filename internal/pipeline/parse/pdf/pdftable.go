@@ -172,7 +172,7 @@ func (y *pdfLayout) table(t *pdfTable) error {
 	for i, row := range t.rows {
 		texts := make([]string, len(row))
 		for k, cell := range row {
-			texts[k] = y.words.join(strings.Split(cell, "\n"), " ")
+			texts[k] = core.WithoutSeparators(y.words.join(strings.Split(cell, "\n"), " "))
 		}
 		for len(texts) > 0 && texts[len(texts)-1] == "" {
 			texts = texts[:len(texts)-1]

@@ -147,10 +147,10 @@ func TestPDFRowsOfTablesAreALineEach_K4(t *testing.T) {
 		return out
 	}
 	table := pdfLines(350, "What the mill has in store.") + row(320, "Grain", "Use", "Tons") + row(300, "Winter/wheat", "Bread and/rolls", "12") +
-		row(268, "Rye", "", "7") + row(248, "Oats", "Feed", "3") + pdfLines(220, "All of it is dry.")
+		row(268, "Rye", "", "7") + row(248, "Oats", "Feed | bedding", "3") + pdfLines(220, "All of it is dry.")
 	const want = `
 p@1 What the mill has in store.
-table@1 Grain | Use | Tons⏎Winter wheat | Bread and rolls | 12⏎Rye | | 7⏎Oats | Feed | 3
+table@1 Grain | Use | Tons⏎Winter wheat | Bread and rolls | 12⏎Rye | | 7⏎Oats | Feed|bedding | 3
 p@1 All of it is dry.`
 	wantPDF(t, pdfSample{pages: []string{table}}, want)
 	wantPDF(t, pdfSample{page: "/Rotate 90", pages: []string{"0 1 -1 0 400 0 cm\n" + table}}, want)
