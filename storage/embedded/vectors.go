@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 // PutVectors implements journal.ChunkStore. Many vectors are written in parts:
@@ -107,6 +108,27 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 		return nil, err
 	}
 	return out, nil
+}
+
+// ListVectors implements journal.ChunkStore.
+func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after string, limit int) (page []journal.Vectors, next string, err error) {
+	if err := checkScope(sc); err != nil {
+		return nil, "", err
+	}
+	err = s.read.few(ctx, `
+		SELECT hash, space, data FROM vectors WHERE scope = `+theScope+` AND hash > ?3 AND model = `+theModel+` ORDER BY hash LIMIT ?5`,
+		[]any{sc.Tenant, sc.UID, shortHash(after), model, limit}, func(rows *sql.Rows) error {
+			var v journal.Vectors
+			var data sql.RawBytes
+			if err := rows.Scan((*longHash)(&v.Hash), &v.Space, &data); err != nil {
+				return classify(err)
+			}
+			_ = s.codec.ReadVectors(&v, data) // leaves a corrupt one empty
+			page = append(page, v)
+			return nil
+		})
+	page, next = codec.VectorPage(page, limit)
+	return page, next, err
 }
 
 // DeleteVectors implements journal.ChunkStore, in bounded steps.

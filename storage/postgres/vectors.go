@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 // vectorRow is a vector ready to be stored.
@@ -104,6 +105,24 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 		return nil, err
 	}
 	return out, nil
+}
+
+// ListVectors implements journal.ChunkStore.
+func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after string, limit int) (page []journal.Vectors, next string, err error) {
+	if err := checkScope(sc); err != nil {
+		return nil, "", err
+	}
+	page, err = collect(ctx, s.bulk.of(sc.Tenant), `
+		SELECT hash, space, data FROM vectors WHERE tenant = $1 AND uid = $2 AND model = $3 AND hash > $4 ORDER BY hash LIMIT $5`,
+		[]any{sc.Tenant, sc.UID, model, after, limit}, func(r pgx.CollectableRow) (v journal.Vectors, err error) {
+			var data pgtype.DriverBytes // valid until the next row; decoding copies
+			if err = r.Scan(&v.Hash, &v.Space, &data); err == nil {
+				_ = s.codec.ReadVectors(&v, data) // leaves a corrupt one empty
+			}
+			return v, err
+		})
+	page, next = codec.VectorPage(page, limit)
+	return page, next, err
 }
 
 // DeleteVectors implements journal.ChunkStore, in bounded steps.

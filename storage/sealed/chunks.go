@@ -5,9 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io"
+	"strings"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 func chunkPlace(s journal.Scope, attempt string, ordinal int) []byte {
@@ -25,14 +29,27 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 	if err != nil {
 		return err
 	}
-	out := make([]journal.Chunk, len(chunks))
-	for i, c := range chunks {
-		body, err := s.sealChunk(k, c, chunkPlace(a.Scope, a.ID, c.Ordinal))
+	out := make([]journal.Chunk, 0, len(chunks))
+	for len(out) < len(chunks) {
+		rest := chunks[len(out):]
+		var body []byte
+		at, together := chunkPlace(a.Scope, a.ID, rest[0].Ordinal), blockAt(rest)
+		if together != nil && s.writesBlocks(sc) {
+			body, err = s.sealBlock(k, together, at)
+		} else {
+			together = rest[:1]
+			body, err = s.sealChunk(k, rest[0], at)
+		}
 		if err != nil {
 			return err
 		}
-		c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(sc, c.Hash)
-		out[i] = c
+		for _, c := range together {
+			c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(sc, c.Hash)
+			if len(together) > 1 {
+				c.Layout, c.Model = "", ""
+			}
+			out, body = append(out, c), nil
+		}
 	}
 	return s.Inner.PutChunks(ctx, f, a, out)
 }
@@ -40,12 +57,17 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 // sealChunk seals a chunk, where it may in the short form: the bytes of its hash, and the rest
 // compressed.
 func (s *Store) sealChunk(k *keys, c journal.Chunk, at []byte) ([]byte, error) {
-	hash, err := hex.AppendDecode(make([]byte, 0, 2*sha256.Size+len(c.Text)), []byte(c.Hash))
-	if err != nil || len(hash) != sha256.Size || hex.EncodeToString(hash) != c.Hash || !s.newest() {
+	if !isSHA256(c.Hash) || !s.newest() {
 		return s.seal(k, encodeChunk(&c), false, at)
 	}
+	hash, _ := hex.AppendDecode(make([]byte, 0, 2*sha256.Size+len(c.Text)), []byte(c.Hash)) // checked above
 	c.Hash = ""
 	return s.sealAs(k, s.codec.Deflate(hash, encodeChunk(&c)), false, at, flagShort)
+}
+
+// isSHA256 reports whether a hash survives being stored as bytes.
+func isSHA256(hash string) bool {
+	return len(hash) == 2*sha256.Size && strings.Trim(hash, "0123456789abcdef") == ""
 }
 
 func (s *Store) decodeShortChunk(c *journal.Chunk, b []byte) bool {
@@ -125,10 +147,15 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 	if err != nil {
 		return nil, err
 	}
-	for i := range list {
-		if err := s.openChunk(ctx, sc, attempt, &list[i]); err != nil {
-			return nil, err
-		}
+	o := chunkOpener{s: s, scope: sc, rows: make(map[journal.ChunkRef]journal.Chunk, len(list))}
+	refs := make([]journal.ChunkRef, len(list))
+	for i, c := range list {
+		refs[i] = journal.ChunkRef{Attempt: attempt, Ordinal: c.Ordinal}
+		o.rows[refs[i]] = c
+	}
+	list = list[:0]
+	if err := o.each(ctx, refs, func(_ journal.ChunkRef, c journal.Chunk) { list = append(list, c) }); err != nil {
+		return nil, err
 	}
 	return list, nil
 }
@@ -136,16 +163,17 @@ func (s *Store) Chunks(ctx context.Context, sc journal.Scope, attempt string, af
 // ChunksByRef implements journal.ChunkStore.
 func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journal.ChunkRef,
 ) (map[journal.ChunkRef]journal.Chunk, error) {
-	sc = storedScope(sc)
-	found, err := s.Inner.ChunksByRef(ctx, sc, refs)
+	asked := refs
+	if s.writesBlocks(sc) { // saves a second query
+		asked = withFirstOfBlocks(refs)
+	}
+	rows, err := s.Inner.ChunksByRef(ctx, storedScope(sc), asked)
 	if err != nil {
 		return nil, err
 	}
-	for ref, c := range found {
-		if err := s.openChunk(ctx, sc, ref.Attempt, &c); err != nil {
-			return nil, err
-		}
-		found[ref] = c
+	o, found := chunkOpener{s: s, scope: storedScope(sc), rows: rows}, make(map[journal.ChunkRef]journal.Chunk, len(refs))
+	if err := o.each(ctx, refs, func(ref journal.ChunkRef, c journal.Chunk) { found[ref] = c }); err != nil {
+		return nil, err
 	}
 	return found, nil
 }
@@ -178,7 +206,11 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 			return fmt.Errorf("vectors of chunk %s: %w", v[i].Hash, err)
 		}
 		out[i] = journal.Vectors{Hash: k.storedHash(sc, v[i].Hash), Space: v[i].Space}
-		if out[i].Sealed, err = s.seal(k, plain, false, vectorPlace(at, model, out[i].Hash, v[i].Space)); err != nil {
+		var flags byte
+		if bare := codec.BareSteps(plain); bare != nil && sc.HasShortKeys() {
+			plain, flags = bare, flagShort
+		}
+		if out[i].Sealed, err = s.sealAs(k, plain, false, vectorPlace(at, model, out[i].Hash, v[i].Space), flags); err != nil {
 			return err
 		}
 	}
@@ -213,7 +245,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 		if !ok {
 			continue
 		}
-		if err := s.openVectors(ctx, at, model, &v); err != nil {
+		if err := s.openVectors(ctx, at, model, &v, false); err != nil {
 			return nil, err
 		}
 		v.Hash = hashes[i]
@@ -222,13 +254,43 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	return out, nil
 }
 
-func (s *Store) openVectors(ctx context.Context, sc journal.Scope, model string, v *journal.Vectors) error {
-	plain, err := s.unseal(ctx, sc.Tenant, v.Sealed, vectorPlace(sc, model, v.Hash, v.Space))
-	if err == nil {
-		if v.Data, err = s.codec.UnpackVectors(plain); err != nil {
-			err = s.unreadable(sc.Tenant, "vectors", fmt.Errorf("%w: %w", errForm, err))
+// ListVectors implements journal.ChunkStore.
+func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after string, limit int) ([]journal.Vectors, string, error) {
+	sc = storedScope(sc)
+	rows, next, err := s.Inner.ListVectors(ctx, sc, model, after, limit)
+	if err != nil || sc.Tenant == "" {
+		return rows, next, err
+	}
+	page := rows[:0]
+	for _, v := range rows {
+		if err := s.openVectors(ctx, sc, model, &v, true); err == nil {
+			page = append(page, v)
+		} else if !errors.Is(err, journal.ErrCorrupt) {
+			return nil, "", err
 		}
 	}
+	return page, next, nil
+}
+
+// openVectors decrypts v. With allowSteps, it spares the conversion to floats where it can.
+func (s *Store) openVectors(ctx context.Context, sc journal.Scope, model string, v *journal.Vectors, allowSteps bool) error {
+	stored := v.Sealed
 	v.Sealed = nil
-	return err
+	plain, err := s.unseal(ctx, sc.Tenant, stored, vectorPlace(sc, model, v.Hash, v.Space))
+	switch {
+	case err != nil:
+		return err
+	case stored[1]&flagShort == 0:
+		v.Data, err = s.codec.UnpackVectors(plain)
+	case len(plain) < codec.StepLen:
+		err = io.ErrUnexpectedEOF
+	case allowSteps:
+		v.Steps = plain[codec.StepLen:]
+	default:
+		v.Data = codec.UnpackBareSteps(plain)
+	}
+	if err != nil {
+		return s.unreadable(sc.Tenant, "vectors", fmt.Errorf("%w: %w", errForm, err))
+	}
+	return nil
 }

@@ -16,7 +16,8 @@ const (
 	flagPacked = 1 // zstd inside
 	flagStore  = 2 // sealed with the store's own key, not the tenant's
 	flagRow    = 4 // on recorded responses, for nodes of the first release beside this one
-	flagShort  = 8 // on chunks, see sealChunk
+	flagBlock  = 4 // on chunks, see sealBlock
+	flagShort  = 8 // on chunks, see sealChunk; on vectors, see codec.BareSteps
 
 	headLen = 2
 	// keyIDLen is the length of tink's prefix: 1, and the key's number.

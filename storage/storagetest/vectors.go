@@ -2,8 +2,10 @@ package storagetest
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"testing"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -38,6 +40,7 @@ func vectorPromises() []promise {
 		{"C4_VectorsComeBackExactly", vectorsComeBack},
 		{"C4_FinishedVectorsAreKept", vectorsKept},
 		{"C4_ModelsDoNotMix", modelsDoNotMix},
+		{"O3_VectorsAreListedInPages", listVectors},
 		{"N1_VectorsOfAModelAreRemoved", deleteVectors},
 	}
 }
@@ -87,6 +90,36 @@ func modelsDoNotMix(t *testing.T, s *suite) {
 	s.wantVectors(t, sc, "small", hashesOf(small), small)
 	s.wantVectors(t, sc, "large", hashesOf(small), large)
 	s.wantVectors(t, sc, "other", hashesOf(small), nil)
+}
+
+func listVectors(t *testing.T, s *suite) {
+	sc, v := scope("acme", "u1"), vectorsOf(chunksOf(30), 4)
+	for i := range 10 { // stores keep hashes in hex as bytes
+		v[i].Hash = fmt.Sprintf("%064x", i)
+	}
+	must(t, s.putVectors(t, sc, "m", v[:24]))
+	must(t, s.putVectors(t, sc, "other", v[24:26]))
+	must(t, s.putVectors(t, scope("acme", "u2"), "m", v[26:28]))
+	must(t, s.putVectors(t, scope("rival", "u1"), "m", v[28:]))
+	describe := func(list []journal.Vectors) (out []string) {
+		for _, x := range list {
+			out = append(out, fmt.Sprint(x.Space, x.Data))
+		}
+		return slices.Sorted(slices.Values(out))
+	}
+	for _, limit := range []int{1, 7, 24, 25} {
+		var got []journal.Vectors
+		for after, more := "", true; more; more = after != "" {
+			page, next, err := s.Chunks.ListVectors(s.ctx, sc, "m", after, limit)
+			must(t, err)
+			if got, after = append(got, page...), next; len(page) > limit {
+				t.Fatalf("a page of %d vectors, want at most %d", len(page), limit)
+			}
+		}
+		if !slices.Equal(describe(got), describe(v[:24])) {
+			t.Errorf("pages of %d: got %v", limit, got)
+		}
+	}
 }
 
 func deleteVectors(t *testing.T, s *suite) {

@@ -78,6 +78,7 @@ type Vectors struct {
 	Hash   string
 	Space  uint8
 	Data   [][]float32
+	Steps  []byte // may replace Data in ListVectors: one window as int8, scaled so that its peak is 127
 	Sealed []byte // replaces Data between the encryption layer and the underlying store
 }
 
@@ -99,6 +100,10 @@ type ChunkStore interface {
 	PutVectors(ctx context.Context, f Fence, s Scope, model string, v []Vectors) error
 	// VectorsByHash returns the vectors known for these hashes.
 	VectorsByHash(ctx context.Context, s Scope, model string, hashes []string) (map[string]Vectors, error)
+	// ListVectors reads up to limit vectors of a model, in the store's order and with its keys as
+	// hashes. It skips corrupt ones. Pass next as after for the following page; both are "" at the
+	// ends of the list. Any other string as after starts somewhere in the list.
+	ListVectors(ctx context.Context, s Scope, model, after string, limit int) (page []Vectors, next string, err error)
 	// DeleteVectors deletes all vectors of a model, including those of existing chunks, and
 	// returns their number. It is fenced like PutVectors.
 	DeleteVectors(ctx context.Context, f Fence, s Scope, model string) (int, error)

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"math"
 	"runtime"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -33,7 +34,7 @@ type Codec struct {
 
 // New makes a codec; Close ends it.
 func New() (*Codec, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(zstd.SpeedFastest),
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(zstd.SpeedDefault),
 		zstd.WithWindowSize(packWindow),
 		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
 		zstd.WithEncoderCRC(false))              // what is stored has a checksum or a seal
@@ -140,6 +141,14 @@ func (c *Codec) ReadVectors(v *journal.Vectors, b []byte) (err error) {
 	return err
 }
 
+// VectorPage makes a page of journal.ChunkStore.ListVectors from the rows read, without the empty ones.
+func VectorPage(rows []journal.Vectors, limit int) (page []journal.Vectors, next string) {
+	if len(rows) > 0 && len(rows) == limit {
+		next = rows[limit-1].Hash
+	}
+	return slices.DeleteFunc(rows, func(v journal.Vectors) bool { return v.Data == nil && v.Sealed == nil }), next
+}
+
 // PackVectors encodes windows of equal dimension.
 func (c *Codec) PackVectors(data [][]float32) ([]byte, error) {
 	dims := 0
@@ -189,7 +198,7 @@ func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 	dims := int(binary.LittleEndian.Uint32(body[4:]))
 	size, read := 4*dims, readFloats
 	if b[0] == stepsFormat {
-		size, read = stepLen+dims, readSteps
+		size, read = StepLen+dims, readSteps
 	}
 	if len(body)-vectorHead != windows*size {
 		return nil, fmt.Errorf("%w: vectors: length differs from %d × %d", journal.ErrCorrupt, windows, dims)

@@ -7,10 +7,10 @@ import (
 
 // stepsFormat is the layout of vectors that journal.Quantize made. Head and checksum are those of
 // vectorFormat; a window is its step (f32) and an int8 for each dimension.
-const (
-	stepsFormat = 2
-	stepLen     = 4
-)
+const stepsFormat = 2
+
+// StepLen is the size of the step that precedes the values of a window.
+const StepLen = 4
 
 // PackSteps is PackVectors in a byte for each value, where that loses nothing. The first release
 // cannot read it.
@@ -19,7 +19,7 @@ func (c *Codec) PackSteps(data [][]float32) ([]byte, error) {
 		return c.PackVectors(data)
 	}
 	dims := len(data[0])
-	b := newVectors(stepsFormat, len(data), dims, stepLen+dims)
+	b := newVectors(stepsFormat, len(data), dims, StepLen+dims)
 	for _, w := range data {
 		var exact bool
 		if b, exact = appendSteps(b, w); !exact || len(w) != dims {
@@ -27,6 +27,22 @@ func (c *Codec) PackSteps(data [][]float32) ([]byte, error) {
 		}
 	}
 	return binary.LittleEndian.AppendUint32(b, c.Sum(b)), nil
+}
+
+// BareSteps returns the window of a result of PackSteps without head and checksum, for a caller that
+// authenticates it. It returns nil unless there is exactly one window in steps.
+func BareSteps(packed []byte) []byte {
+	if packed[0] != stepsFormat || binary.LittleEndian.Uint16(packed[2:]) != 1 {
+		return nil
+	}
+	return packed[vectorHead : len(packed)-vectorTail]
+}
+
+// UnpackBareSteps reverses PackSteps and BareSteps.
+func UnpackBareSteps(b []byte) [][]float32 {
+	w := make([]float32, len(b)-StepLen)
+	readSteps(w, b)
+	return [][]float32{w}
 }
 
 func appendSteps(b []byte, w []float32) (_ []byte, exact bool) {
@@ -49,6 +65,6 @@ func appendSteps(b []byte, w []float32) (_ []byte, exact bool) {
 func readSteps(w []float32, b []byte) {
 	step := math.Float32frombits(binary.LittleEndian.Uint32(b))
 	for i := range w {
-		w[i] = float32(int8(b[stepLen+i])) * step
+		w[i] = float32(int8(b[StepLen+i])) * step
 	}
 }

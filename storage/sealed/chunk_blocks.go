@@ -1,0 +1,185 @@
+package sealed
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// One chunk is too short to compress well. A block seals consecutive chunks of an attempt together, in the
+// row of the first one, whose ordinal is a multiple of blockChunks. The others keep their rows, without text.
+//
+// A block is the number of its chunks (u8), their hashes, and then, compressed, each one's [encodeChunk],
+// layout and model, all after their length.
+const (
+	blockChunks = 16
+	// maxBlockBytes bounds the text that is decompressed for one hit. Longer chunks compress well alone.
+	maxBlockBytes = 32 << 10
+)
+
+// writesBlocks reports whether the chunks of a scope are stored in blocks. Only scopes of format 3 have short
+// keys. A single node has no replicas or archived log to pay for, and prefers the cheaper read.
+func (s *Store) writesBlocks(sc journal.Scope) bool { return !s.ring.cfg.Lone && sc.HasShortKeys() }
+
+// blockAt returns the chunks at the start of a list that form a block, or nil.
+func blockAt(chunks []journal.Chunk) []journal.Chunk {
+	n, size := 0, 0
+	for ; n < min(len(chunks), blockChunks); n++ {
+		c := &chunks[n]
+		if size += len(c.Text); c.Ordinal != firstOfBlock(chunks[0].Ordinal)+n || size > maxBlockBytes || !isSHA256(c.Hash) {
+			break
+		}
+	}
+	if n < 2 {
+		return nil
+	}
+	return chunks[:n]
+}
+
+func firstOfBlock(ordinal int) int { return ordinal - ordinal%blockChunks }
+
+func (s *Store) sealBlock(k *keys, chunks []journal.Chunk, at []byte) ([]byte, error) {
+	head, texts := []byte{byte(len(chunks))}, []byte(nil)
+	for _, c := range chunks {
+		head, _ = hex.AppendDecode(head, []byte(c.Hash)) // checked by blockAt
+		c.Hash = ""
+		encoded := encodeChunk(&c)
+		texts = append(binary.AppendUvarint(texts, uint64(len(encoded))), encoded...)
+		texts = appendText(appendText(texts, c.Layout), c.Model)
+	}
+	return s.sealAs(k, s.codec.Deflate(head, texts), false, at, flagBlock)
+}
+
+// inBlock reports whether a stored chunk's text is in a block.
+func inBlock(c *journal.Chunk) bool {
+	return c.Text == "" || len(c.Text) >= headLen && c.Text[1]&flagBlock != 0
+}
+
+// chunkBlock is a decrypted and decompressed block.
+type chunkBlock struct{ hashes, texts []byte }
+
+func (s *Store) openBlock(ctx context.Context, sc journal.Scope, first journal.ChunkRef, stored string) (b chunkBlock, err error) {
+	plain, err := s.unseal(ctx, sc.Tenant, []byte(stored), chunkPlace(sc, first.Attempt, first.Ordinal))
+	if err != nil {
+		return b, err
+	}
+	if stored[1]&flagBlock != 0 && len(plain) > 0 && len(plain) > int(plain[0])*sha256.Size {
+		b.hashes = plain[1:][:int(plain[0])*sha256.Size]
+		if b.texts, err = s.codec.InflateTo(make([]byte, 0, 4*len(plain)), plain[1+len(b.hashes):]); err == nil {
+			return b, nil
+		}
+	}
+	return b, s.unreadable(sc.Tenant, "chunk", errForm)
+}
+
+// fill completes a chunk of the block, and reports whether the block has it.
+func (b chunkBlock) fill(c *journal.Chunk) bool {
+	var fields [3][]byte
+	at, rest := c.Ordinal%blockChunks, b.texts
+	ok := at < len(b.hashes)/sha256.Size
+	for i := 0; i < (at+1)*len(fields) && ok; i++ {
+		fields[i%len(fields)], rest, ok = cutText(rest)
+	}
+	if !ok || !decodeChunk(c, fields[0]) {
+		return false
+	}
+	c.Hash, c.Layout, c.Model = hex.EncodeToString(b.hashes[at*sha256.Size:][:sha256.Size]), string(fields[1]), string(fields[2])
+	return true
+}
+
+// withFirstOfBlocks returns refs and the first chunks of their blocks, each once.
+func withFirstOfBlocks(refs []journal.ChunkRef) []journal.ChunkRef {
+	all, seen := make([]journal.ChunkRef, 0, 2*len(refs)), make(map[journal.ChunkRef]bool, 2*len(refs))
+	for _, ref := range refs {
+		for _, r := range [...]journal.ChunkRef{ref, blockOf(ref)} {
+			if !seen[r] {
+				all, seen[r] = append(all, r), true
+			}
+		}
+	}
+	return all
+}
+
+func blockOf(ref journal.ChunkRef) journal.ChunkRef {
+	return journal.ChunkRef{Attempt: ref.Attempt, Ordinal: firstOfBlock(ref.Ordinal)}
+}
+
+// chunkOpener decrypts the chunks of one read, and each of their blocks once.
+type chunkOpener struct {
+	s      *Store
+	scope  journal.Scope
+	rows   map[journal.ChunkRef]journal.Chunk // as stored
+	blocks map[journal.ChunkRef]chunkBlock
+}
+
+// each passes those of refs that exist to visit, in order.
+func (o *chunkOpener) each(ctx context.Context, refs []journal.ChunkRef, visit func(journal.ChunkRef, journal.Chunk)) error {
+	if err := o.readMissingBlocks(ctx, refs); err != nil {
+		return err
+	}
+	for _, ref := range refs {
+		c, found, err := o.open(ctx, ref)
+		if err != nil {
+			return err
+		}
+		if found {
+			visit(ref, c)
+		}
+	}
+	return nil
+}
+
+// readMissingBlocks adds the first rows of the blocks that refs need.
+func (o *chunkOpener) readMissingBlocks(ctx context.Context, refs []journal.ChunkRef) error {
+	var missing []journal.ChunkRef
+	for _, ref := range refs {
+		if row, ok := o.rows[ref]; ok && row.Text == "" {
+			if _, ok := o.rows[blockOf(ref)]; !ok && !slices.Contains(missing, blockOf(ref)) {
+				missing = append(missing, blockOf(ref))
+			}
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	found, err := o.s.Inner.ChunksByRef(ctx, o.scope, missing)
+	maps.Copy(o.rows, found)
+	return err
+}
+
+// open returns a chunk, or false if its row or its block was deleted.
+func (o *chunkOpener) open(ctx context.Context, ref journal.ChunkRef) (c journal.Chunk, found bool, err error) {
+	if c, found = o.rows[ref]; !found {
+		return c, false, nil
+	}
+	if !inBlock(&c) {
+		err = o.s.openChunk(ctx, o.scope, ref.Attempt, &c)
+		return c, err == nil, err
+	}
+	first := blockOf(ref)
+	row, found := o.rows[first]
+	if !found {
+		return c, false, nil
+	}
+	block, opened := o.blocks[first]
+	if !opened {
+		if o.blocks == nil {
+			o.blocks = make(map[journal.ChunkRef]chunkBlock)
+		}
+		block, err = o.s.openBlock(ctx, o.scope, first, row.Text)
+		o.blocks[first] = block
+	}
+	if err == nil && (ref != first && c.Text != "" || !block.fill(&c)) {
+		err = o.s.unreadable(o.scope.Tenant, "chunk", errForm)
+	}
+	if err != nil {
+		return c, false, fmt.Errorf("chunk %d of attempt %s: %w", ref.Ordinal, ref.Attempt, err)
+	}
+	return c, true, nil
+}
