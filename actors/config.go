@@ -73,6 +73,7 @@ type Config struct {
 
 	ChildrenPerKB int            // documents that a knowledge base processes concurrently; 0: CPUs plus 3, at most 9
 	LargeIndex    int            // chunks from which an index is saved while in use; 0: 16,384
+	CompactFrom   int64          // bytes from which an index snapshot omits its vectors; 0: 256 KiB in a cluster, never on a single node
 	LongJournal   int64          // events from which a search loads index and state concurrently; 0: 2,000, about 400 documents
 	OnLongLoad    func()         // called when such a load starts; may be nil
 	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
@@ -126,6 +127,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Owner == nil {
 		c.Owner = singleNode{journal.Claim{Node: c.Node}}
+	}
+	if !c.Owner.IsSingleNode() { // a single node has no replicas or archived log to pay for, and prefers the faster load
+		c.CompactFrom = cmp.Or(c.CompactFrom, 256<<10)
 	}
 	if c.ReceiptKey == nil {
 		_, c.ReceiptKey, _ = ed25519.GenerateKey(nil)

@@ -48,6 +48,11 @@ func (c *chunks) VectorsByHash(ctx context.Context, s journal.Scope, model strin
 	return out, err
 }
 
+func (c *chunks) ListVectors(ctx context.Context, s journal.Scope, model, after string, limit int) (page []journal.Vectors, next string, err error) {
+	err = c.f.run(op{ctx: ctx, name: "ListVectors"}, func() (e error) { page, next, e = c.ChunkStore.ListVectors(ctx, s, model, after, limit); return e })
+	return page, next, err
+}
+
 func (c *chunks) DeleteAttempts(ctx context.Context, s journal.Scope, attempts []string) (n int, err error) {
 	err = c.f.run(op{ctx: ctx, name: "DeleteAttempts"}, func() (e error) { n, e = c.ChunkStore.DeleteAttempts(ctx, s, attempts); return e })
 	return n, err

@@ -60,7 +60,7 @@ func New(d Config) *Grains {
 			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
 		Sites:      g.syncs,
 		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
-		Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
+		CompactFrom: d.CompactFrom, Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
 	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,
 		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
 		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,

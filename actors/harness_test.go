@@ -83,7 +83,8 @@ type setup struct {
 	reranker retrieval.Reranker
 	indexes  int64 // bytes for all of them; 0: no cap
 
-	largeIndex int // in chunks
+	largeIndex  int   // in chunks
+	compactFrom int64 // in bytes
 }
 
 // bubble runs a test against a fresh world.
@@ -132,6 +133,7 @@ func (w *world) start() {
 		Slots: sched.NewScheduler(orDefault(w.setup.slots, 4)), EmbedSlots: sched.NewScheduler(orDefault(w.setup.slots, 4)), Logger: log, Tier: w.setup.tier,
 		ChildrenPerKB: w.setup.children, Retry: w.setup.retry, Jitter: func() float64 { return 0 }, Meters: w.meters(), Full: w.setup.full, Outage: w.setup.outage, Reranker: w.setup.reranker}
 	deps.Indexes, deps.LargeIndex, deps.LongJournal = w.capIndexes(log), w.setup.largeIndex, w.setup.longJournal
+	deps.CompactFrom = w.setup.compactFrom
 	if w.setup.outside {
 		deps.Vectors, deps.NewVectors = &points{w.points, f}, kb.VectorsQdrant
 	}

@@ -48,6 +48,7 @@ type Config struct {
 	NewVectors    string             // where new knowledge bases store vectors, a [kb.Generation.Vectors]
 	ChildrenPerKB int                // documents that a knowledge base processes at a time
 	LargeIndex    int                // chunks from which an index is checkpointed while in use; 0: 16,384
+	CompactFrom   int64              // bytes from which an index snapshot is stored compact; 0: never
 	Retry         kb.RetryPolicy
 	Jitter        func() float64 // in [0, 1)
 
@@ -82,7 +83,8 @@ type Factory struct{ cfg *Config }
 // NewFactory takes ownership of c.
 func NewFactory(c *Config) *Factory {
 	c.indexes = kbindex.NewFactory(kbindex.Config{Config: c.Config, Chunks: c.Chunks, Models: c.Models, Cache: c.Cache, Memory: c.Indexes,
-		LargeIndex: c.LargeIndex, OnLongLoad: c.OnLongLoad, Busy: func() bool { return !c.Pipeline.Slots.Idle() || c.Searcher.Busy() }})
+		LargeIndex: c.LargeIndex, CompactFrom: c.CompactFrom, OnLongLoad: c.OnLongLoad,
+		Busy: func() bool { return !c.Pipeline.Slots.Idle() || c.Searcher.Busy() }})
 	return &Factory{cfg: c}
 }
 

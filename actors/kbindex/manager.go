@@ -24,9 +24,10 @@ type Config struct {
 	Cache  *cache.Cache   // for search results; nil: nothing is cached
 	Memory *search.Memory // caps the memory of all indexes; nil: no cap
 
-	LargeIndex int         // chunks from which an index is checkpointed while in use; 0: 16,384
-	OnLongLoad func()      // called before a large index is loaded; may be nil
-	Busy       func() bool // reports that searches or ingestion need the node's CPUs
+	LargeIndex  int         // chunks from which an index is checkpointed while in use; 0: 16,384
+	CompactFrom int64       // bytes from which a snapshot is stored compact, see compact.go; 0: never
+	OnLongLoad  func()      // called before a large index is loaded; may be nil
+	Busy        func() bool // reports that searches or ingestion need the node's CPUs
 }
 
 // Factory makes the index managers of a node.

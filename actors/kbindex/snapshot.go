@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/search"
@@ -20,6 +21,10 @@ type snapshotHeader struct {
 	Docs        map[string]string `json:"docs,omitempty"`    // attempts by document id, for the first release to read
 	KeywordOnly []string          `json:"bare,omitempty"`    // documents without vectors
 	Interim     []string          `json:"interim,omitempty"` // documents with vectors of the interim model
+
+	// Compact marks a snapshot that is compressed and omits the vectors of the models Omitted, see compact.go.
+	Compact bool     `json:"compact,omitempty"`
+	Omitted []string `json:"omitted,omitempty"`
 }
 
 // vectorsLabel names the vectors that an index holds. The label is stored.
@@ -33,6 +38,10 @@ func vectorsLabel(model string, external bool) string {
 func (ix *index) header(uid string) snapshotHeader {
 	h := snapshotHeader{UID: uid, Model: vectorsLabel(ix.Model, ix.Vectors != "")}
 	for id, k := range ix.loaded {
+		inIndex := k.model != "" && (ix.Vectors == "" || k.model != ix.Model)
+		if inIndex && !slices.Contains(h.Omitted, k.model) {
+			h.Omitted = append(h.Omitted, k.model)
+		}
 		switch k.model {
 		case "":
 			h.KeywordOnly = append(h.KeywordOnly, id)
@@ -71,24 +80,32 @@ func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snaps
 	if v.HasLegacyTerms() {
 		h.Docs = maps.Collect(v.Attempts)
 	}
+	snapshot := v.Snapshot()
+	var body sizedWriter = snapshot
+	var err error
+	if h.Compact = c.compacts(snapshot.Size(), v.Chunks()); !h.Compact {
+		h.Omitted = nil
+	} else if body, err = compact(snapshot); err != nil {
+		return err
+	}
 	head, err := h.encode()
 	if err != nil {
 		return err
 	}
-	snapshot, written := v.Snapshot(), make(chan struct{})
+	written := make(chan struct{})
 	r, w := io.Pipe()
 	go func() {
 		defer close(written)
 		_, err := w.Write(head)
 		if err == nil {
-			_, err = snapshot.WriteTo(w)
+			_, err = body.WriteTo(w)
 		}
 		_ = w.CloseWithError(err) // never fails
 	}()
-	err = c.Store.SaveIndexFrom(ctx, fence, r, int64(len(head))+snapshot.Size())
+	err = c.Store.SaveIndexFrom(ctx, fence, r, int64(len(head))+body.Size())
 	_ = r.Close() // never fails
 	<-written
-	c.Memory.AddGarbage(snapshot.Size())
+	c.Memory.AddGarbage(body.Size())
 	return err
 }
 
@@ -155,7 +172,12 @@ func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) b
 	if !wanted(h) {
 		return nil, h, journal.ErrNotFound
 	}
-	idx, err := search.Load(r, l.options())
+	var idx *search.Index
+	if h.Compact {
+		idx, err = l.loadCompact(ctx, r, h)
+	} else {
+		idx, err = search.Load(r, l.options())
+	}
 	if err != nil {
 		return nil, h, err
 	}

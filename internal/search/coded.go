@@ -14,13 +14,17 @@ const (
 // is scanned. A merge never reuses clusters: they would not fit the new topics, and their centres
 // would retain a trace of erased documents.
 func (v *vectorSet) buildCodes(stop func() bool) {
-	// Vectors of the rescoring model are never searched, only looked up for candidates.
-	if len(v.chunks) < minCodedVectors || v.dims < minCodedDims || v.space == pipeline.SpaceRescoring {
+	if !v.needsCodes() {
 		return
 	}
 	var buf []int8
 	read := func(from, to int) []int8 { return v.high.rows(from, to, &buf) }
 	v.codes = codes.Build(codes.Rows{Width: v.stride(), Scales: v.scales, Read: read}, stop)
+}
+
+// needsCodes is false for vectors of the rescoring model, which are only looked up for candidates.
+func (v *vectorSet) needsCodes() bool {
+	return len(v.chunks) >= minCodedVectors && v.dims >= minCodedDims && v.space != pipeline.SpaceRescoring
 }
 
 // codeBytes returns the size of the codes, or 0 if the set has none.

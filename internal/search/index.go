@@ -26,6 +26,8 @@ type Options struct {
 	// Authentic tells [Load] that the snapshot cannot have been forged. The checksum then replaces
 	// the validation of every posting.
 	Authentic bool
+	// Vectors gives [Load] the vectors that a snapshot omits, see [Snapshot.OmitVectors].
+	Vectors VectorSource
 }
 
 // Index is the search index of one knowledge base. It is safe for concurrent use. Writers are

@@ -29,10 +29,14 @@ func Load(r io.Reader, opt Options) (*Index, error) {
 	v := &View{shared: &viewShared{scanner: opt.Scanners}}
 	d.reserved.memory, d.authentic = opt.Memory, opt.Authentic
 	err := d.run(v)
+	if err == nil {
+		err = d.omitted.fill(v, opt.Vectors)
+	}
 	d.reserved.release()
 	if err != nil {
 		return nil, err
 	}
+	opt.Vectors = nil // the index outlives its source
 	return newIndex(v, opt), nil
 }
 
@@ -44,10 +48,12 @@ type decoder struct {
 	left uint64 // bytes of the payload not read yet
 	err  error
 
-	reserved  reservation
-	authentic bool
-	analyzer  analyzerVersion // the oldest of the segments read so far
-	scratch   [256]byte
+	reserved    reservation
+	omitted     omittedPlanes
+	authentic   bool
+	differences bool            // see [encoder.ascending]
+	analyzer    analyzerVersion // the oldest of the segments read so far
+	scratch     [256]byte
 }
 
 // readSize is how many bytes are read at a time. Reads of this size bypass the buffer.
@@ -60,13 +66,14 @@ func newDecoder(r io.Reader) *decoder {
 func (d *decoder) run(v *View) error {
 	magic := string(d.take(len(snapshotMagic)))
 	version := d.u32()
+	d.differences = version == digestsVersion
 	d.left = d.u64()
 	switch {
 	case d.err != nil:
 		return d.err
 	case magic != snapshotMagic:
 		return fmt.Errorf("%w: not a snapshot", ErrCorrupt)
-	case version < legacyVersion || version > snapshotVersion:
+	case version < legacyVersion || version > digestsVersion:
 		return fmt.Errorf("%w: %d", ErrVersion, version)
 	}
 	v.revision = d.u64()
@@ -202,6 +209,15 @@ func (d *decoder) u32s(n int, prefix ...uint32) []uint32 {
 	return out
 }
 
+// ascending is like u32s, for what [encoder.ascending] wrote. prefix is empty or 0.
+func (d *decoder) ascending(n int, prefix ...uint32) []uint32 {
+	x := d.u32s(n, prefix...)
+	for i := 1; i < len(x) && d.differences; i++ {
+		x[i] += x[i-1]
+	}
+	return x
+}
+
 // validOffsets reports whether x is sorted, begins with 0 and ends with last.
 func validOffsets(x []uint32, last int) bool {
 	return len(x) > 0 && x[0] == 0 && slices.IsSorted(x) && x[len(x)-1] == uint32(last)
@@ -256,7 +272,10 @@ func (d *decoder) segment() segView {
 		s.vectors = append(s.vectors, d.vectors(chunks))
 	}
 	d.checkVectors(s.vectors)
-	d.markDead(&v)
+	if d.err == nil && v.deadCount > 0 {
+		v.deadDocs = cloneBitmap(v.deadDocs, len(s.docs))
+		v.markDeadChunks()
+	}
 	return v
 }
 
@@ -275,13 +294,9 @@ func (d *decoder) names(s *Segment, stored bool) *nameIndex {
 	return newNameIndex(keys)
 }
 
-// markDead completes the bitmaps of a segment's dead documents and chunks.
-func (d *decoder) markDead(v *segView) {
-	if d.err != nil || v.deadCount == 0 {
-		return
-	}
-	v.deadDocs = cloneBitmap(v.deadDocs, len(v.seg.docs))
-	v.deadChunks = newBitmap(v.seg.Chunks())
+// markDeadChunks derives the dead chunks of a segment that is being loaded from its dead documents.
+func (v *segView) markDeadChunks() {
+	v.deadChunks, v.dead = newBitmap(v.seg.Chunks()), 0
 	for i := range v.seg.docs {
 		if v.deadDocs.has(uint32(i)) {
 			from, to := v.seg.docStart[i], v.seg.docStart[i+1]
@@ -314,7 +329,7 @@ func (d *decoder) doc() (docMeta, *storedDescription) {
 
 func (d *decoder) terms(chunks int) termDict {
 	n := int(d.u32())
-	t := termDict{offsets: d.u32s(n, 0), starts: d.u32s(n, 0), blob: d.blob(), postings: d.blob()}
+	t := termDict{offsets: d.ascending(n, 0), starts: d.ascending(n, 0), blob: d.blob(), postings: d.blob()}
 	if d.err != nil {
 		return termDict{}
 	}
@@ -334,13 +349,13 @@ func (d *decoder) terms(chunks int) termDict {
 
 func (d *decoder) vectors(chunks int) vectorSet {
 	space, shape := d.u8(), d.u32()
-	v := vectorSet{space: pipeline.Space(space), dims: int(shape &^ (lacksLow | hasCodes))}
+	v := vectorSet{space: pipeline.Space(space), dims: int(shape &^ (lacksLow | hasCodes | hasDigests))}
 	n := int(d.u32())
 	if v.dims < 1 || v.dims > MaxDims || n < 1 {
 		d.fail("a vector set of a wrong size")
 		return v
 	}
-	v.chunks = d.u32s(n)
+	v.chunks = d.ascending(n)
 	v.scales = make([]float32, 0, len(v.chunks))
 	for _, bits := range d.u32s(n) {
 		scale := math.Float32frombits(bits)
@@ -350,7 +365,11 @@ func (d *decoder) vectors(chunks int) vectorSet {
 		v.scales = append(v.scales, scale)
 		v.maxScale = max(v.maxScale, scale)
 	}
-	v.high = d.plane(len(v.chunks), v.stride())
+	if shape&hasDigests != 0 {
+		v.high = d.omittedPlane(len(v.chunks), v.stride())
+	} else {
+		v.high = d.plane(len(v.chunks), v.stride())
+	}
 	if shape&lacksLow == 0 {
 		v.low = d.plane(len(v.chunks), v.stride())
 	}
@@ -361,7 +380,7 @@ func (d *decoder) vectors(chunks int) vectorSet {
 	case d.err != nil:
 	case shape&hasCodes != 0:
 		d.codes(&v)
-	default:
+	case shape&hasDigests == 0:
 		v.buildCodes(neverStop)
 	}
 	return v

@@ -76,6 +76,15 @@ func (p *plane) grow() []int8 {
 	return (*rows)[len(*rows)-p.stride:]
 }
 
+// put sets a row of a plane that is not shared yet. Each row must be set at most once.
+func (p *plane) put(at int, row []int8) error {
+	if rows := p.resident(); rows != nil {
+		copy(rows[at*p.stride:], row)
+		return nil
+	}
+	return p.file.Load().write(at, row)
+}
+
 // shrink frees the spare capacity of a plane that is not shared yet. p may be nil.
 func (p *plane) shrink() {
 	if rows := p.resident(); rows != nil {

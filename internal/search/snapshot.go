@@ -19,6 +19,7 @@ import (
 // encrypted: the caller that stores it encrypts it.
 const (
 	snapshotMagic   = "GRNINDEX"
+	digestsVersion  = 4 // like 3, with the flag hasDigests, and differences in ascending lists
 	snapshotVersion = 3 // version 2 is the same, with hasPages as its only flag
 	legacyVersion   = 1 // like 2, with terms analysed by the rules of the first release
 	snapshotHeader  = len(snapshotMagic) + 4 + 8
@@ -32,8 +33,9 @@ const (
 	// So the second release can use such a snapshot. It ignores the flag, and drops it when it saves.
 	hasSpellings = 4
 
-	lacksLow = 1 << 31
-	hasCodes = 1 << 30 // the codes follow the planes
+	lacksLow   = 1 << 31
+	hasCodes   = 1 << 30 // the codes follow the planes
+	hasDigests = 1 << 29 // digests of its rows replace the high plane
 )
 
 // newChecksum returns a CRC-32C writer. The CPUs that we run on compute it in hardware.
@@ -54,6 +56,7 @@ func (c *crcWriter) Write(p []byte) (int, error) {
 type Snapshot struct {
 	view    View
 	payload int64
+	digests bool // see [Snapshot.OmitVectors]
 }
 
 // Snapshot freezes v for writing. It reads every document: call it outside the mailbox.
@@ -68,10 +71,14 @@ func (v *View) Snapshot() *Snapshot {
 		still.names = newNameIndex(still.nameKeys())
 		s.view.segs[i].seg = &still
 	}
-	size := &encoder{dry: true}
+	s.measure()
+	return s
+}
+
+func (s *Snapshot) measure() {
+	size := &encoder{dry: true, digests: s.digests}
 	size.view(&s.view)
 	s.payload = size.n
-	return s
 }
 
 // Size is how many bytes WriteTo writes.
@@ -85,11 +92,14 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	v := &s.view
 	sum := newChecksum()
 	buffered := bufio.NewWriterSize(w, 64<<10)
-	e := &encoder{w: io.MultiWriter(buffered, sum)}
+	e := &encoder{w: io.MultiWriter(buffered, sum), digests: s.digests}
 	e.raw([]byte(snapshotMagic))
-	if v.analyzer == analyzerFirst {
+	switch {
+	case v.analyzer == analyzerFirst:
 		e.u32(legacyVersion)
-	} else {
+	case s.digests:
+		e.u32(digestsVersion)
+	default:
 		e.u32(snapshotVersion)
 	}
 	e.u64(uint64(s.payload))
@@ -110,6 +120,7 @@ type encoder struct {
 	dry     bool
 	legacy  bool // write the format of the first release
 	current bool // the terms are those of the current analyzer
+	digests bool // omit the vectors that are stored elsewhere
 	scratch [4096]byte
 }
 
@@ -148,6 +159,17 @@ func (e *encoder) u32s(x []uint32) {
 	}
 }
 
+// ascending writes a sorted list; in version 4 its differences, which compress better.
+func (e *encoder) ascending(x []uint32) {
+	if e.digests && !e.dry {
+		x = slices.Clone(x)
+		for i := len(x) - 1; i > 0; i-- {
+			x[i] -= x[i-1]
+		}
+	}
+	e.u32s(x)
+}
+
 func (e *encoder) view(v *View) {
 	e.legacy, e.current = v.analyzer == analyzerFirst, v.analyzer == analyzerCurrent
 	e.u64(v.revision)
@@ -181,8 +203,8 @@ func (e *encoder) segment(v *segView) {
 	}
 	e.u32(uint32(s.terms.len()))
 	if n := s.terms.len(); n > 0 {
-		e.u32s(s.terms.offsets[1:])
-		e.u32s(s.terms.starts[1:])
+		e.ascending(s.terms.offsets[1:])
+		e.ascending(s.terms.starts[1:])
 	}
 	e.blob(s.terms.blob)
 	e.blob(s.terms.postings)
@@ -235,13 +257,17 @@ func (e *encoder) doc(d *docMeta, desc *storedDescription) {
 func (e *encoder) vectors(v *vectorSet) {
 	e.u8(uint8(v.space))
 	low, coded := v.low != nil || e.legacy, v.codeBytes() > 0 && !e.legacy
-	e.u32(uint32(v.dims) | flagIf(!low, lacksLow) | flagIf(coded, hasCodes))
+	e.u32(uint32(v.dims) | flagIf(!low, lacksLow) | flagIf(coded, hasCodes) | flagIf(e.omits(v), hasDigests))
 	e.u32(uint32(len(v.chunks)))
-	e.u32s(v.chunks)
+	e.ascending(v.chunks)
 	for _, f := range v.scales {
 		e.u32(math.Float32bits(f))
 	}
-	e.plane(v, v.high)
+	if e.omits(v) {
+		e.rowDigests(v)
+	} else {
+		e.plane(v, v.high)
+	}
 	if low {
 		e.plane(v, v.low)
 	}

@@ -142,25 +142,28 @@ func (s *spillStore) bytes() (n int64) {
 func (f *rowFile) offset(row int) int64 { return int64(row) * int64(f.stride+f.aead.Overhead()) }
 
 // append adds all of the rows or none. It must not be called again after an error.
-func (f *rowFile) append(rows []int8) error {
+func (f *rowFile) append(rows []int8) error { return f.write(f.count, rows) }
+
+// write stores rows from a position on. No position may be written twice, because it is the nonce.
+func (f *rowFile) write(at int, rows []int8) error {
 	b := f.store.buffer()
 	defer f.store.buffers.Put(b)
-	count := f.count
 	for block := range slices.Chunk(asBytes(rows), planeBlock*f.stride) {
+		offset := f.offset(at)
 		b.sealed = b.sealed[:0]
 		for row := range slices.Chunk(block, f.stride) {
-			b.sealed = f.aead.Seal(slices.Grow(b.sealed, int(f.offset(1))), b.nonce(count), row, nil)
-			count++
+			b.sealed = f.aead.Seal(slices.Grow(b.sealed, int(f.offset(1))), b.nonce(at), row, nil)
+			at++
 		}
-		if _, err := f.file.Write(b.sealed); err != nil {
+		if _, err := f.file.WriteAt(b.sealed, offset); err != nil {
 			return f.store.recordFailure(err)
 		}
 	}
-	f.count = count
+	f.count = max(f.count, at)
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
 	if !f.store.closed {
-		f.store.open[f.file] = f.offset(count)
+		f.store.open[f.file] = f.offset(f.count)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -116,6 +117,40 @@ func measureFootprint(ctx context.Context, s *engineServer, db *pgx.Conn, texts 
 		fmt.Sprintf("%s, and %s of WAL", megabytes(full-empty), megabytes(fullWAL-emptyWAL)), "at most 3 times the text",
 		fmt.Sprintf("%.2f times the text", float64(full-empty)/float64(text)),
 		fmt.Sprintf("%d documents, %d chunks, %d dimensions, with originals and the index snapshot, no VACUUM", len(texts), k.GetChunkCount(), dims))
+	return measureReads(ctx, s, excerpts(texts, 1000))
+}
+
+// measureReads reports what the stored forms cost a search: the first after a restart, and later ones.
+func measureReads(ctx context.Context, s *engineServer, queries []string) error {
+	const restarts = 5
+	if len(queries) <= restarts {
+		return errors.New("the texts are too short to take queries from")
+	}
+	search := func() error {
+		_, err := s.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: queries[0]})
+		queries = queries[1:]
+		return err
+	}
+	var first []time.Duration
+	for range restarts {
+		s.stop()
+		if err := s.start(ctx); err != nil {
+			return err
+		}
+		began := time.Now()
+		if err := search(); err != nil {
+			return err
+		}
+		first = append(first, time.Since(began))
+	}
+	n, began := len(queries), time.Now()
+	for len(queries) > 0 {
+		if err := search(); err != nil {
+			return err
+		}
+	}
+	row("O3: hybrid search of that text", ms(time.Since(began)/time.Duration(n)), "first after a restart: "+ms(quantile(first, 0.5)), "–",
+		fmt.Sprintf("mean latency of %d queries on one connection; median of %d restarts; %s", n, restarts, machine()))
 	return nil
 }
 
