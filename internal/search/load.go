@@ -23,7 +23,7 @@ var (
 
 // Load reads a snapshot written by [View.WriteTo] and returns an index at its revision. Errors
 // wrap [ErrCorrupt], [ErrVersion] or the reader's error. Memory grows only with the bytes actually
-// read.
+// read, and with the vectors that they omit.
 func Load(r io.Reader, opt Options) (*Index, error) {
 	d := newDecoder(r)
 	v := &View{shared: &viewShared{scanner: opt.Scanners}}
@@ -48,12 +48,12 @@ type decoder struct {
 	left uint64 // bytes of the payload not read yet
 	err  error
 
-	reserved    reservation
-	omitted     omittedPlanes
-	authentic   bool
-	differences bool            // see [encoder.ascending]
-	analyzer    analyzerVersion // the oldest of the segments read so far
-	scratch     [256]byte
+	reserved  reservation
+	omitted   omittedPlanes
+	authentic bool
+	digests   bool            // the snapshot is of digestsVersion
+	analyzer  analyzerVersion // the oldest of the segments read so far
+	scratch   [256]byte
 }
 
 // readSize is how many bytes are read at a time. Reads of this size bypass the buffer.
@@ -66,7 +66,7 @@ func newDecoder(r io.Reader) *decoder {
 func (d *decoder) run(v *View) error {
 	magic := string(d.take(len(snapshotMagic)))
 	version := d.u32()
-	d.differences = version == digestsVersion
+	d.digests = version == digestsVersion
 	d.left = d.u64()
 	switch {
 	case d.err != nil:
@@ -212,7 +212,7 @@ func (d *decoder) u32s(n int, prefix ...uint32) []uint32 {
 // ascending is like u32s, for what [encoder.ascending] wrote. prefix is empty or 0.
 func (d *decoder) ascending(n int, prefix ...uint32) []uint32 {
 	x := d.u32s(n, prefix...)
-	for i := 1; i < len(x) && d.differences; i++ {
+	for i := 1; i < len(x) && d.digests; i++ {
 		x[i] += x[i-1]
 	}
 	return x
@@ -351,7 +351,7 @@ func (d *decoder) vectors(chunks int) vectorSet {
 	space, shape := d.u8(), d.u32()
 	v := vectorSet{space: pipeline.Space(space), dims: int(shape &^ (lacksLow | hasCodes | hasDigests))}
 	n := int(d.u32())
-	if v.dims < 1 || v.dims > MaxDims || n < 1 {
+	if v.dims < 1 || v.dims > MaxDims || n < 1 || shape&hasDigests != 0 && !d.digests {
 		d.fail("a vector set of a wrong size")
 		return v
 	}
