@@ -18,9 +18,10 @@ import (
 // A block is the number of its chunks (u8), their hashes, and then, compressed, each one's [encodeChunk],
 // layout and model, all after their length.
 const (
-	blockChunks = 16
-	// maxBlockBytes bounds the text that is decompressed for one hit. Longer chunks compress well alone.
-	maxBlockBytes = 32 << 10
+	blockChunks = 8
+	// maxBlockBytes of text compress to under half a page of PostgreSQL. Larger blocks would waste the rest of
+	// their page, and each hit decompresses a whole one.
+	maxBlockBytes = 7 << 10
 )
 
 // writesBlocks reports whether the chunks of a scope are stored in blocks. Only scopes of format 3 have short

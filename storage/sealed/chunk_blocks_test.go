@@ -17,7 +17,7 @@ import (
 
 var blocksScope = journal.Scope{Tenant: "acme", UID: shortKeysUID}
 
-// putBlocks stores attempts a and b with blocks from ordinals 0, 16 and 32. Chunk 20 is too long for its block.
+// putBlocks stores attempts a and b with a block at every eighth ordinal. Chunk 20 is too long for its block.
 func putBlocks(t *testing.T, w *world) (*sealed.Store, []journal.Chunk) {
 	s := w.over(t, w.inner(t), sealed.Config{Settle: time.Millisecond})
 	chunks, _ := passages(0, 35)
@@ -59,7 +59,7 @@ func TestO3_ChunksInBlocksAreReadAsWrittenAlsoAfterReencryption(t *testing.T) {
 		s, chunks := putBlocks(t, w)
 		var withoutText int
 		check(t, w.db(t).QueryRow("SELECT count(*) FROM chunks WHERE octet_length(text) = 0").Scan(&withoutText))
-		if withoutText != 2*(15+3+2) {
+		if withoutText != 2*(7+7+3+7+2) {
 			t.Errorf("%d chunks are in another row's block", withoutText)
 		}
 		wantChunks(t, s, chunks)
@@ -103,7 +103,7 @@ func TestO3_ChunksOfADeletedBlockAreGone(t *testing.T) {
 	w := onPostgres(t)
 	s, chunks := putBlocks(t, w)
 	w.exec(t, "DELETE FROM chunks WHERE ordinal = 0")
-	if got, err := s.Chunks(t.Context(), blocksScope, "a", -1, 100); err != nil || !reflect.DeepEqual(got, chunks[16:]) {
+	if got, err := s.Chunks(t.Context(), blocksScope, "a", -1, 100); err != nil || !reflect.DeepEqual(got, chunks[8:]) {
 		t.Errorf("got %d chunks, %v", len(got), err)
 	}
 }
