@@ -87,12 +87,7 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 		defer close(g.stopped)
 		err = g.stop(ctx)
 	})
-	select {
-	case <-g.stopped:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return err
 }
 
 func (g *Gateway) stop(ctx context.Context) error {

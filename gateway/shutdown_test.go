@@ -156,3 +156,17 @@ func TestServeEndsWithItsContext(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A busy machine can take longer than the caller's deadline for a shutdown that loses nothing.
+func TestShutdownThatCutsNothingOffSucceedsAfterItsDeadline_H3(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startInMemory(t, defaultGrace)
+		ctx, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		for range 20 {
+			if err := w.gateway.Shutdown(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
