@@ -133,7 +133,8 @@ func (o *omittedPlanes) place(row []byte) error {
 	return nil
 }
 
-// QuantizeRow returns x as the index holds it: as int8, scaled so that its peak is 127.
+// QuantizeRow returns x as the index holds it: as int8, scaled so that its peak is 127. It must agree
+// with [vectorSet.push], or loads miss the vector and reindex its document.
 func QuantizeRow(x []float32) []byte {
 	row := make([]byte, len(x))
 	var largest uint32 // without their sign, floats are in the order of their bits

@@ -18,6 +18,7 @@ import (
 // A block is the number of its chunks (u8), their hashes, and then, compressed, each one's [encodeChunk],
 // layout and model, all after their length.
 const (
+	// blockChunks is part of the stored format: readers compute the row of a block from it.
 	blockChunks = 8
 	// maxBlockBytes of text compress to under half a page of PostgreSQL. Larger blocks would waste the rest of
 	// their page, and each hit decompresses a whole one.

@@ -98,7 +98,7 @@ func TestO3_AForgedBlockIsCorrupt_INV15(t *testing.T) {
 	}
 }
 
-// An attempt is deleted in steps, beside its readers.
+// An attempt is deleted in batches, concurrently with reads.
 func TestO3_ChunksOfADeletedBlockAreGone(t *testing.T) {
 	w := onPostgres(t)
 	s, chunks := putBlocks(t, w)

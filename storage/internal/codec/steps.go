@@ -30,7 +30,7 @@ func (c *Codec) PackSteps(data [][]float32) ([]byte, error) {
 }
 
 // BareSteps returns the window of a result of PackSteps without head and checksum, for a caller that
-// authenticates it. It returns nil unless there is exactly one window in steps.
+// authenticates it. It returns nil unless there is exactly one int8-quantized window.
 func BareSteps(packed []byte) []byte {
 	if packed[0] != stepsFormat || binary.LittleEndian.Uint16(packed[2:]) != 1 {
 		return nil
