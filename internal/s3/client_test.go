@@ -66,7 +66,8 @@ func roundTrip(t *testing.T, c *s3.Client) {
 func TestO3_ClientWorksWithRclone(t *testing.T) {
 	dir := t.TempDir()
 	check(t, os.Mkdir(filepath.Join(dir, s3test.Bucket), 0o700))
-	roundTrip(t, s3test.Client(t, connectortest.Rclone(t, "s3", dir, "--auth-key", "test-key,secret"), "some/prefix"))
+	address, _ := connectortest.Rclone(t, "s3", dir, "--auth-key", "test-key,secret")
+	roundTrip(t, s3test.Client(t, address, "some/prefix"))
 }
 
 func TestO3_ClientRetriesAFailedPart(t *testing.T) {

@@ -60,9 +60,10 @@ func TestConformance_K6(t *testing.T) {
 func TestConformanceWithRclone_K6(t *testing.T) {
 	connectortest.Suite{Type: s3.Type(), Start: func(t *testing.T, tree *connectortest.Tree) connectortest.Server {
 		dir := t.TempDir()
+		address, refresh := connectortest.Rclone(t, "s3", dir, "--auth-key", "sync,"+secret)
 		return connectortest.Server{
-			Values:  values(connectortest.Rclone(t, "s3", dir, "--auth-key", "sync,"+secret)),
-			Publish: func() { connectortest.WriteFiles(t, tree, dir+"/files") },
+			Values:  values(address),
+			Publish: func() { connectortest.WriteFiles(t, tree, dir+"/files"); refresh() },
 			Mistakes: append(wrongAddresses(),
 				connectortest.Mistake{Setting: "secret_access_key", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "secret_access_key"},
 				connectortest.Mistake{Setting: "access_key_id", Value: "nobody", Want: connector.WrongCredentials, Mentions: "access_key_id"}),

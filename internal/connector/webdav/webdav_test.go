@@ -37,13 +37,13 @@ func serveInProcess(t *testing.T, dir string) string {
 	return server.URL
 }
 
-func suite(serve func(*testing.T, string) string, mistakes ...connectortest.Mistake) connectortest.Suite {
+func suite(serve func(*testing.T, string) (address string, refresh func()), mistakes ...connectortest.Mistake) connectortest.Suite {
 	return connectortest.Suite{Type: webdav.Type(), Start: func(t *testing.T, tree *connectortest.Tree) connectortest.Server {
 		dir := t.TempDir()
-		address := serve(t, dir)
+		address, refresh := serve(t, dir)
 		return connectortest.Server{
 			Values:  connector.Values{"url": address + "/Docs", "username": "sync", "password": password},
-			Publish: func() { connectortest.WriteFiles(t, tree, dir) },
+			Publish: func() { connectortest.WriteFiles(t, tree, dir); refresh() },
 			Mistakes: append([]connectortest.Mistake{
 				{Setting: "password", Value: "mistyped", Want: connector.WrongCredentials, Mentions: "password"},
 				{Setting: "url", Value: address + "/Dogs", Want: connector.WrongAddress, Mentions: "no folder"},
@@ -54,11 +54,12 @@ func suite(serve func(*testing.T, string) string, mistakes ...connectortest.Mist
 }
 
 func TestConformance_K6(t *testing.T) {
-	suite(serveInProcess, connectortest.Mistake{Setting: "username", Value: "guest", Want: connector.MissingScope, Mentions: "read access"}).Run(t)
+	serve := func(t *testing.T, dir string) (string, func()) { return serveInProcess(t, dir), func() {} }
+	suite(serve, connectortest.Mistake{Setting: "username", Value: "guest", Want: connector.MissingScope, Mentions: "read access"}).Run(t)
 }
 
 func TestConformanceWithRclone_K6(t *testing.T) {
-	suite(func(t *testing.T, dir string) string {
+	suite(func(t *testing.T, dir string) (string, func()) {
 		return connectortest.Rclone(t, "webdav", dir, "--user", "sync", "--pass", password)
 	}).Run(t)
 }
