@@ -40,15 +40,14 @@ const (
 // A Holder holds the tokens leased to one node. It is safe for concurrent use. Create it with [New], and
 // run [Holder.Run] in the background.
 type Holder struct {
-	id       string
-	lessor   Lessor
-	began    time.Time // origin of the monotonic clock
-	seed     maphash.Seed
-	seq      atomic.Int64
-	shards   [shards]shard
-	count    atomic.Int64
-	credit   atomic.Int64
-	inflight sync.WaitGroup
+	id     string
+	lessor Lessor
+	began  time.Time // origin of the monotonic clock
+	seed   maphash.Seed
+	seq    atomic.Int64
+	shards [shards]shard
+	count  atomic.Int64
+	credit atomic.Int64
 }
 
 type shard struct {

@@ -109,9 +109,7 @@ func (h *Holder) startLease(b *bucket, want int64, p priority) {
 	f := &flight{done: make(chan struct{})}
 	b.flight, b.waiting = f, 0
 	q, lessor, sent := b.request(h.id, h.seq.Add(1), want, p == priorityBackground), b.lessor, h.now()
-	h.inflight.Add(1)
 	go func() {
-		defer h.inflight.Done()
 		ctx, cancel := context.WithTimeout(context.Background(), leaseTimeout)
 		defer cancel()
 		a, from, err := h.lessor.Lease(ctx, b.tenant, b.meter, lessor, q)

@@ -3,6 +3,8 @@ package ratelimit
 import (
 	"context"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -99,8 +101,8 @@ func (h *Holder) evict(b *bucket, now, drop int64) bool {
 	return true
 }
 
-// Close returns the unspent tokens and waits for requests in flight, until ctx ends. No token may be spent
-// afterwards.
+// Close returns the unspent tokens and waits for requests in flight, until ctx ends. Tokens that are leased
+// meanwhile or later are not returned.
 func (h *Holder) Close(ctx context.Context) {
 	var list []*bucket
 	for i := range h.shards {
@@ -113,22 +115,12 @@ func (h *Holder) Close(ctx context.Context) {
 		}
 		s.mu.RUnlock()
 	}
-	sem := make(chan struct{}, closers)
-	for _, b := range list {
-		select {
-		case sem <- struct{}{}:
-		case <-ctx.Done():
-			h.wait(ctx)
-			return
-		}
-		h.inflight.Add(1)
-		go func() {
-			defer h.inflight.Done()
-			h.drain(b)
-			<-sem
-		}()
+	var draining errgroup.Group
+	draining.SetLimit(closers)
+	for i := 0; i < len(list) && ctx.Err() == nil; i++ {
+		draining.Go(func() error { return h.drain(ctx, list[i]) })
 	}
-	h.wait(ctx)
+	_ = draining.Wait() // tokens that were not returned expire with their window
 }
 
 // isLeasing reports whether a lease request is in flight.
@@ -139,7 +131,7 @@ func (b *bucket) isLeasing() bool {
 }
 
 // drain returns a bucket's tokens, after any request in flight.
-func (h *Holder) drain(b *bucket) {
+func (h *Holder) drain(ctx context.Context, b *bucket) error {
 	for range 2 {
 		if !b.isLeasing() {
 			h.returnTokens(b)
@@ -148,21 +140,13 @@ func (h *Holder) drain(b *bucket) {
 		f := b.flight
 		b.mu.Unlock()
 		if f == nil {
-			return
+			return nil
 		}
-		<-f.done
+		select {
+		case <-f.done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-}
-
-// wait waits for the requests in flight. Each ends within leaseTimeout.
-func (h *Holder) wait(ctx context.Context) {
-	done := make(chan struct{})
-	go func() {
-		h.inflight.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
+	return nil
 }
