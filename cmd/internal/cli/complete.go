@@ -48,28 +48,31 @@ func enumValues(enum protoreflect.EnumDescriptor) []string {
 	return names
 }
 
-// complete gives cmd, and the commands below it, what a shell offers for their arguments
-// and flags. It goes by their names, so that a new command has it too.
-func (a *app) complete(cmd *cobra.Command) {
-	for _, sub := range cmd.Commands() {
-		a.complete(sub)
-	}
-	offer := func(flag string, f cobra.CompletionFunc) {
-		if cmd.Flags().Lookup(flag) != nil || cmd.PersistentFlags().Lookup(flag) != nil {
-			_ = cmd.RegisterFlagCompletionFunc(flag, f) // fails for one that a command has registered itself
+// flagCompletions returns the shell completions of flags, by flag name.
+func (a *app) flagCompletions() map[string]cobra.CompletionFunc {
+	flags := map[string]cobra.CompletionFunc{"kb": a.offer("KB"), "workspace": a.offer("WORKSPACE"), "tenant": a.offer("TENANT")}
+	for _, s := range settingFlags() {
+		if _, field, err := locate((&granaryv1.Config{}).ProtoReflect(), s.path, false); err == nil && field.Kind() == protoreflect.EnumKind {
+			flags[s.flag] = cobra.FixedCompletions(enumValues(field.Enum()), cobra.ShellCompDirectiveNoFileComp)
 		}
 	}
 	for flag, values := range flagValues() {
-		offer(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+		flags[flag] = cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 	}
-	for _, s := range settingFlags() {
-		if _, field, err := locate((&granaryv1.Config{}).ProtoReflect(), s.path, false); err == nil && field.Kind() == protoreflect.EnumKind {
-			offer(s.flag, cobra.FixedCompletions(enumValues(field.Enum()), cobra.ShellCompDirectiveNoFileComp))
+	return flags
+}
+
+// registerCompletions adds shell completion to the arguments and flags of cmd and its subcommands. It matches
+// them by name, so that a new command has it too.
+func (a *app) registerCompletions(cmd *cobra.Command, flags map[string]cobra.CompletionFunc) {
+	for _, sub := range cmd.Commands() {
+		a.registerCompletions(sub, flags)
+	}
+	for flag, complete := range flags {
+		if cmd.Flags().Lookup(flag) != nil || cmd.PersistentFlags().Lookup(flag) != nil {
+			_ = cmd.RegisterFlagCompletionFunc(flag, complete) // fails for one that a command has registered itself
 		}
 	}
-	offer("kb", a.offer("KB"))
-	offer("workspace", a.offer("WORKSPACE"))
-	offer("tenant", a.offer("TENANT"))
 	if cmd.ValidArgsFunction == nil && !cmd.HasSubCommands() {
 		cmd.ValidArgsFunction = a.argument
 	}

@@ -159,7 +159,7 @@ binary is both the server and its command-line client.`,
 	addCompletion(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{msg: err.Error()} })
 	typeArgErrors(root)
-	a.complete(root)
+	a.registerCompletions(root, a.flagCompletions())
 	return root
 }
 
