@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"sync"
 
 	"connectrpc.com/connect/v2"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
@@ -43,10 +44,13 @@ func Door(cfg Config) inside.Door {
 		routes := map[string]http.Handler{"GET /.well-known/oauth-protected-resource": http.HandlerFunc(cfg.metadata),
 			"GET /.well-known/oauth-protected-resource/mcp": http.HandlerFunc(cfg.metadata), "GET /.well-known/oauth-protected-resource/mcp/{kb}": http.HandlerFunc(cfg.metadata)}
 		for path, one := range map[string]bool{"/mcp": false, "/mcp/{kb}": true} {
-			server := tools.NewServer(t, one)
-			server.AddReceivingMiddleware(traced)
+			server := sync.OnceValue(func() *sdk.Server { // its schemas are over half of the gateway's startup time
+				s := tools.NewServer(t, one)
+				s.AddReceivingMiddleware(traced)
+				return s
+			})
 			routes[path] = &door{cfg, granaryv1connect.NewAccessServiceClient(api), sdk.NewStreamableHTTPHandler(
-				func(*http.Request) *sdk.Server { return server }, &sdk.StreamableHTTPOptions{
+				func(*http.Request) *sdk.Server { return server() }, &sdk.StreamableHTTPOptions{
 					Stateless:                    true, // else the newest version of the protocol is refused
 					JSONResponse:                 true,
 					PropagateRequestCancellation: true,
