@@ -163,8 +163,9 @@ run_sized() {
 
 # The detector waits a second at the end of each program, for races of goroutines that are
 # left. None are: the tests check that themselves. It also maps its shadow memory anew whenever
-# 64 KiB are freed; clearing it in place saves the page faults.
-export GORACE="atexit_sleep_ms=0 clear_shadow_mmap_threshold=$((64 << 20)) ${GORACE:-}"
+# 64 KiB are freed; clearing it in place saves the page faults. Above 1 MiB of heap, which has 2 MiB of
+# shadow, mapping is cheaper: goose allocates hundreds of 4 MiB buffers that it hardly touches.
+export GORACE="atexit_sleep_ms=0 clear_shadow_mmap_threshold=$((2 << 20)) ${GORACE:-}"
 
 mkdir -p build
 log=build/test.log
