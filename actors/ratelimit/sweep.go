@@ -2,9 +2,8 @@ package ratelimit
 
 import (
 	"context"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -115,12 +114,16 @@ func (h *Holder) Close(ctx context.Context) {
 		}
 		s.mu.RUnlock()
 	}
-	var draining errgroup.Group
-	draining.SetLimit(closers)
+	var draining sync.WaitGroup
+	slots := make(chan struct{}, closers)
 	for i := 0; i < len(list) && ctx.Err() == nil; i++ {
-		draining.Go(func() error { return h.drain(ctx, list[i]) })
+		slots <- struct{}{}
+		draining.Go(func() {
+			h.drain(ctx, list[i])
+			<-slots
+		})
 	}
-	_ = draining.Wait() // tokens that were not returned expire with their window
+	draining.Wait()
 }
 
 // isLeasing reports whether a lease request is in flight.
@@ -131,7 +134,7 @@ func (b *bucket) isLeasing() bool {
 }
 
 // drain returns a bucket's tokens, after any request in flight.
-func (h *Holder) drain(ctx context.Context, b *bucket) error {
+func (h *Holder) drain(ctx context.Context, b *bucket) {
 	for range 2 {
 		if !b.isLeasing() {
 			h.returnTokens(b)
@@ -140,13 +143,12 @@ func (h *Holder) drain(ctx context.Context, b *bucket) error {
 		f := b.flight
 		b.mu.Unlock()
 		if f == nil {
-			return nil
+			return
 		}
 		select {
 		case <-f.done:
 		case <-ctx.Done():
-			return ctx.Err()
+			return
 		}
 	}
-	return nil
 }
