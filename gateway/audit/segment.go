@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 )
 
 // disk keeps segments; it is a port so that tests can let it fail.
@@ -161,6 +162,11 @@ func (d osDisk) create(number, size int64) (*segment, error) {
 	f, err := os.OpenFile(d.spare(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err
+	}
+	// Filling the disk would make the embedded store release its reserve, which this file would then take.
+	if lacksSpace(d.dir, size) {
+		_, _ = f.Close(), os.Remove(d.spare()) // it is empty
+		return nil, &os.PathError{Op: "create", Path: d.spare(), Err: syscall.ENOSPC}
 	}
 	return d.make(f, number, size)
 }
