@@ -3,7 +3,6 @@ package storagetest
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,7 +41,7 @@ func OnSmallDisk(t *testing.T, bytes int64, test func(dir string)) {
 	}
 }
 
-// Fill takes all that is left of a disk by a file of a name, which grows when it is there.
+// Fill appends to a file as many bytes as are free now. It leaves the space that a store releases in response.
 func Fill(t testing.TB, dir, name string) {
 	t.Helper()
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -50,11 +49,11 @@ func Fill(t testing.TB, dir, name string) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }() // what is written counts, not whether it stays
-	for size := 1 << 20; size >= 4096; size /= 2 {
-		for err = nil; err == nil; _, err = io.WriteString(f, strings.Repeat("x", size)) {
-		}
-		if !errors.Is(err, syscall.ENOSPC) {
-			t.Fatal(err)
-		}
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(dir, &disk); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Write(make([]byte, int64(disk.Bavail)*disk.Bsize)); err != nil && !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
 	}
 }

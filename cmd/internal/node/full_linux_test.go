@@ -26,13 +26,13 @@ func TestAFullDiskIsSearchedAndDeletedFromUntilThereIsRoom(t *testing.T) {
 			docs = append(docs, s.Settle(t, s.AddText(t, "handbook", fmt.Sprintf("ferry%d.txt", i), text).GetName()).GetName())
 		}
 		for _, step := range []string{"full", "after a restart"} {
-			storagetest.Fill(t, dir, "filler")
+			fillDisk(t, s, dir)
 			_, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
 				Spec: &granaryv1.DocumentSpec{KnowledgeBase: "handbook"}, Source: &granaryv1.CreateDocumentRequest_Text{Text: "more"}})
 			if err == nil || reason(t, err) != "STORE_FULL" {
 				t.Errorf("%s: adding: %v", step, err)
 			}
-			storagetest.Fill(t, dir, "filler")
+			fillDisk(t, s, dir)
 			if hits := search(t, s, "handbook", "ferry pier").GetHits(); len(hits) == 0 {
 				t.Errorf("%s: nothing found", step)
 			}
@@ -55,6 +55,21 @@ func TestAFullDiskIsSearchedAndDeletedFromUntilThereIsRoom(t *testing.T) {
 		}
 		s.Settle(t, s.AddText(t, "handbook", "raft.txt", "The raft is painted green.").GetName())
 	})
+}
+
+// fillDisk takes all free space. It first waits until the node is allocating none: a reserve that the store
+// is moving into its database is free space for a moment.
+func fillDisk(t *testing.T, s *nodetest.Server, dir string) {
+	t.Helper()
+	nodetest.Await(t, "the audit log has prepared its next segment", func() bool {
+		_, err := os.Stat(filepath.Join(s.Data, "audit", "spare"))
+		return os.IsNotExist(err)
+	})
+	// Any write moves the reserve if that is due. This one loads no grain.
+	if _, err := s.Operator.Cluster.ResumeCluster(t.Context(), &granaryv1.ResumeClusterRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	storagetest.Fill(t, dir, "filler")
 }
 
 func writing(t *testing.T, s *nodetest.Server) int {
