@@ -12,7 +12,7 @@ import (
 const (
 	profileKey = "granary-gossip"
 	pollFirst  = 10 * time.Millisecond
-	pollMost   = 320 * time.Millisecond // each look lists all goroutines of the process
+	pollMost   = 80 * time.Millisecond // each look lists all goroutines of the process
 )
 
 var errGoroutines = errors.New("gossip: memberlist goroutines are still running")
