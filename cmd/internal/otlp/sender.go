@@ -55,7 +55,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	if err != nil {
 		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
-	out := &exporter{SpanExporter: to, log: log, secrets: c.Headers, ended: make(chan struct{})}
+	out := &exporter{SpanExporter: to, log: log, secrets: c.Headers}
 	out.life, out.end = context.WithCancel(context.Background())
 	s := &Sender{out: out, idle: idle, share: c.Sampling.Share}
 	sampler := sdk.ParentBased(sdk.AlwaysSample())
@@ -107,8 +107,8 @@ func (s *Sender) Stop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
 	defer context.AfterFunc(ctx, s.out.end)()
-	_ = s.provider.Shutdown(ctx) // the exporter tells what is lost
-	<-s.out.ended
+	// With an expired context, the provider would leave its processors running. The deadline cancels the exports instead.
+	_ = s.provider.Shutdown(context.WithoutCancel(ctx)) // the exporter logs what is lost
 	s.out.end()
 	s.idle()
 }
@@ -119,9 +119,8 @@ type exporter struct {
 	log     *slog.Logger
 	secrets Headers
 
-	life  context.Context // of all requests
-	end   context.CancelFunc
-	ended chan struct{} // closed when nothing is sent any more
+	life context.Context // of all requests
+	end  context.CancelFunc
 
 	sent    atomic.Int64
 	told    time.Time // when the log said last that spans are lost; one goroutine at a time exports
@@ -159,12 +158,6 @@ func (e *exporter) redact(err error) string {
 		}
 	}
 	return text[:min(len(text), maxToldText)]
-}
-
-// Shutdown implements sdk.SpanExporter.
-func (e *exporter) Shutdown(ctx context.Context) error {
-	defer close(e.ended)
-	return e.SpanExporter.Shutdown(ctx)
 }
 
 // counter counts spans that ended: those for which the queue has no room reach no exporter.

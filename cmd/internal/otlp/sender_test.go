@@ -118,3 +118,19 @@ func (b *buffer) String() string {
 	defer b.mu.Unlock()
 	return b.b.String()
 }
+
+// F3: a slow shutdown may have used up its deadline before it stops tracing.
+func TestF3_StopReturnsAfterItsDeadline(t *testing.T) {
+	for _, p := range []Protocol{GRPC, HTTP} {
+		r := tracingtest.Start(t)
+		r.Hold()
+		s := start(t, map[Protocol]string{GRPC: r.GRPC, HTTP: r.HTTP}[p], p, nil, t.Output())
+		record(t.Context(), s.Tracer())
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		s.Stop(ctx)
+		if got := s.Stats(); got.Ended != 2 || got.Sent != 0 {
+			t.Errorf("%s: %+v", p, got)
+		}
+	}
+}
