@@ -261,6 +261,41 @@ func documentsWithCrash(t *testing.T, w *world, n int, late bool) (over bool) {
 	return over
 }
 
+// I3: a vector that two documents share is on one receipt, even if a crash interrupts the first erasure.
+func TestReceiptsCountSharedVectorsAcrossACrash_I3(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		for _, id := range []string{"a", "b"} {
+			c.mustAdd(id, page("alpha", 3))
+			c.ready(id)
+		}
+		synctest.Wait()
+		removal := w.faults.hold("DeleteAttempts", nil)
+		if err := c.remove("a"); err != nil {
+			t.Fatal(err)
+		}
+		<-removal.entered
+		w.crash()
+
+		sweep := w.faults.hold("AttemptsOf", nil)
+		if err := c.remove("b"); err != nil {
+			t.Fatal(err)
+		}
+		<-sweep.entered
+		synctest.Wait()
+		sweep.release()
+		time.Sleep(time.Minute)
+		var sum kb.ErasureCounts
+		for _, r := range w.receipts() {
+			sum.Add(r.Counts)
+		}
+		if sum.Documents != 2 || sum.Chunks != 6 || sum.Vectors != 3 {
+			t.Errorf("the receipts count %+v, want 2 documents, 6 chunks and 3 vectors", sum)
+		}
+	})
+}
+
 // A failing store delays the erasure of a document, and the grain insists.
 func TestErasureInsists_C4(t *testing.T) {
 	t.Parallel()

@@ -202,11 +202,10 @@ func (c *collector) sweep() {
 			return
 		}
 		c.state.done = true
+		c.eraser.requeue(deleting)
 		garbage.Blobs = c.unreferenced(garbage.Blobs)
 		c.collect(garbage)
-		for _, d := range deleting {
-			c.eraser.enqueue(d.ID, 0)
-		}
+		c.eraser.startBatch()
 	})
 }
 

@@ -36,9 +36,10 @@ type eraser struct {
 	searchLog *searchLog
 	notifier  *notifier
 
-	queue         []deletion
-	erasing       bool  // a batch of documents is in progress
-	droppedChunks int64 // that were in the index when the knowledge base was deleted
+	queue         []deletion // if the activation ends first, the wake-up row brings them back
+	counted       []deletion // by an earlier activation, which did not finish their removal
+	erasing       bool       // a batch of documents is in progress
+	droppedChunks int64      // that were in the index when the knowledge base was deleted
 }
 
 // deletion is a document that waits to be erased.
@@ -55,23 +56,44 @@ func (e *eraser) eraseDeleted(id string, before *kb.Document) {
 	if e.index.Loaded() && retrieval.IsSearchable(before) {
 		cached = int64(before.Live.Chunks)
 	}
-	e.enqueue(id, cached)
-}
-
-// enqueue queues a document for erasure. If the activation ends first, the wake-up row brings it back.
-func (e *eraser) enqueue(id string, cached int64) {
 	e.queue = append(e.queue, deletion{id: id, cached: cached})
 	e.startBatch()
 }
 
-func (e *eraser) startBatch() {
-	if e.erasing || len(e.queue) == 0 {
-		return
+// requeue queues the documents that earlier activations did not finish erasing.
+func (e *eraser) requeue(docs []*kb.Document) {
+	for _, d := range docs {
+		if d.Deletion().Counts != nil {
+			e.counted = append(e.counted, deletion{id: d.ID})
+		} else {
+			e.queue = append(e.queue, deletion{id: d.ID})
+		}
 	}
-	n := min(len(e.queue), eraseBatch)
-	batch := e.queue[:n:n]
-	e.queue, e.erasing = e.queue[n:], true
-	e.countBatch(batch)
+}
+
+func (e *eraser) startBatch() {
+	if !e.erasing && len(e.queue)+len(e.counted) > 0 {
+		e.erasing = true
+		e.takeBatch()
+	}
+}
+
+// takeBatch counts nothing while garbage or counted documents are left. They would make a vector look shared,
+// and no receipt would include it.
+func (e *eraser) takeBatch() {
+	switch {
+	case !e.collector.isClean():
+		e.collector.whenClean(e.takeBatch)
+	case len(e.counted) > 0:
+		batch := e.counted
+		e.counted = nil
+		e.removeBatch(batch)
+	default:
+		n := min(len(e.queue), eraseBatch)
+		batch := e.queue[:n:n]
+		e.queue = e.queue[n:]
+		e.countBatch(batch)
+	}
 }
 
 // stillDeleting returns the documents of a batch that are still being deleted, without duplicates.
@@ -91,7 +113,7 @@ func (e *eraser) countBatch(batch []deletion) {
 	scope, docs := e.scope(), e.stillDeleting(batch)
 	cached := make(map[string]int64, len(batch))
 	for _, b := range batch {
-		cached[b.id] = b.cached
+		cached[b.id] = max(cached[b.id], b.cached) // a sweep may have queued it again
 	}
 	var events []kb.Event
 	e.tasks.run(func(ctx context.Context) (err error) {
