@@ -229,8 +229,8 @@ func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 				t.Fatalf("given up after %d crashes: %v, %v", n-1, d, err)
 			}
 			<-h.entered
+			w.faults.die() // first, or the failure is committed as an ordinary one
 			h.fail(errors.New("killed"))
-			w.faults.die()
 			w.crash()
 		}
 		d := c.settle("killer")

@@ -98,8 +98,8 @@ func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-h.entered
+			w.faults.die() // first, or the failure is committed as an ordinary one
 			h.fail(errors.New("killed"))
-			w.faults.die()
 			w.crash()
 		}
 		c.settle("killer")

@@ -10,7 +10,7 @@ import (
 // F1: the node's queue is that of the knowledge bases it has, whatever way they came and went.
 func TestF1_QueueFollowsItsKnowledgeBases(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{slots: 1, children: 1, waker: true}, func(t *testing.T, w *world) {
+	bubble(t, setup{slots: 1, children: 1}, func(t *testing.T, w *world) {
 		check := func(want kb.Queue) {
 			t.Helper()
 			synctest.Wait()

@@ -264,7 +264,7 @@ func TestExpiredCallsAreDroppedAtDequeue(t *testing.T) {
 func TestFullMailboxRefusesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
-		own := make(chan struct{})
+		own := make(chan struct{}, 1)
 		n := startNode(t, cluster.Config{MailboxSize: 8, Kinds: kinds(func(string) actor.Actor {
 			return grain(func(ctx actor.Context) {
 				switch m := ctx.Message().(type) {

@@ -44,17 +44,17 @@ func TestF4_AuditThatCannotBeWrittenIsCounted_I1(t *testing.T) {
 	}
 	ballast := breakDisk(t, dir)
 	var err error
-	for range 1000 { // the page that is written to has some room yet
-		if err = call(); err != nil {
-			break
-		}
-	}
+	// The first page of each segment still has space, so the log can recover once, with its spare segment.
+	nodetest.Await(t, "the audit log is not writable", func() bool {
+		err = call()
+		return err != nil && s.Metrics(t).Sum("granary_audit_writable") == 0
+	})
 	if reason(t, err) != "AUDIT_UNAVAILABLE" {
 		t.Fatal(err)
 	}
 	m := s.Metrics(t)
-	if m.Sum("granary_audit_write_failures_total") == 0 || m.Sum("granary_audit_writable") != 0 {
-		t.Errorf("%v failures, writable %v", m.Sum("granary_audit_write_failures_total"), m.Sum("granary_audit_writable"))
+	if m.Sum("granary_audit_write_failures_total") == 0 {
+		t.Error("the failed write is not counted")
 	}
 	if m.Sum("granary_api_errors_total", `reason="AUDIT_UNAVAILABLE"`) == 0 {
 		t.Error("the refusal is not counted")
