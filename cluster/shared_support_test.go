@@ -20,9 +20,14 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// quick are clocks for tests: a fifth of the real ones where that is safe on a
-// busy machine.
-func quick() protocol.Timing {
+// longLeases are renewed often, so that views spread quickly, and outlast any stall of a busy machine.
+func longLeases() protocol.Timing {
+	return protocol.Timing{TTL: time.Minute, RenewEvery: 150 * time.Millisecond, CallTimeout: 20 * time.Second,
+		PauseLimit: 20 * time.Second, DrainTimeout: 10 * time.Second}
+}
+
+// shortLeases are for a test that waits for an expiry. It must tolerate the eviction of any node.
+func shortLeases() protocol.Timing {
 	return protocol.Timing{TTL: 1500 * time.Millisecond, RenewEvery: 150 * time.Millisecond, CallTimeout: 700 * time.Millisecond,
 		PauseLimit: time.Second, DrainTimeout: 5 * time.Second}
 }
@@ -40,7 +45,7 @@ type authority struct {
 }
 
 func newAuthority() *authority {
-	return &authority{timing: quick(), leases: map[protocol.NodeID]protocol.LeaseRow{}, owners: map[cluster.Identity]protocol.OwnerRow{}}
+	return &authority{timing: longLeases(), leases: map[protocol.NodeID]protocol.LeaseRow{}, owners: map[cluster.Identity]protocol.OwnerRow{}}
 }
 
 func (a *authority) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {

@@ -194,6 +194,7 @@ func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
 
 func TestANodeWithoutTheStoreIsGivenUpAndComesBack_A2_E5(t *testing.T) {
 	a := newAuthority()
+	a.timing = shortLeases()
 	n1, n2, n3 := join(t, a, "n1"), join(t, a, "n2"), join(t, a, "n3")
 	settled(t, n1, n2, n3)
 	first := n2.Self()
