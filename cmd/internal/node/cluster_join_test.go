@@ -28,12 +28,14 @@ func load(c *nodetest.Cluster, retry bool, through ...*nodetest.Member) *nodetes
 }
 
 // withoutCrash checks that no run of a document ended with nobody to tell, and
-// that each grain was released before another node took it.
+// that each activation that wrote was released before another node took its grain.
+// The next owner does not wait for the release of a grain that moves while it loads.
 func withoutCrash(t *testing.T, c *nodetest.Cluster) {
 	t.Helper()
 	for what, query := range map[string]string{
-		"takeovers without a release": `SELECT count(*) FROM (SELECT epoch, node, lag(epoch) OVER w AS was, lag(released) OVER w AS released
-			FROM audit_owner WINDOW w AS (PARTITION BY tenant, kind, id ORDER BY n)) o WHERE epoch > was AND was > 0 AND NOT released`,
+		"takeovers without a release": `SELECT count(*) FROM (SELECT FROM audit_owner a JOIN owner o USING (tenant, kind, id)
+			WHERE a.epoch > 0 AND a.epoch < o.epoch GROUP BY tenant, kind, id, a.epoch
+			HAVING max(a.head) > min(a.head) AND NOT bool_or(a.released)) unreleased`,
 		"dead letters": `SELECT count(*) FROM dead_letters`,
 	} {
 		var n int
@@ -114,7 +116,7 @@ func inRounds(t *testing.T, c *nodetest.Cluster) map[int64]int {
 
 // No call may fail here, so this test does not share the processors with the package's other tests.
 func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
-	c := nodetest.StartPatientCluster(t, pg.Database(t), 3)
+	c := nodetest.StartCluster(t, pg.Database(t), 3)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	l := load(c, false, n1, n2, n3)
 	n4 := c.Add()
