@@ -61,7 +61,7 @@ func drain(t *testing.T, m *nodetest.Member, node string) error {
 func TestOperatorsSteerTheClusterFromAnyNode_A7_B3(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
-	c := nodetest.StartPatientCluster(t, pg.Database(t), 3, web.Allow)
+	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow)
 	awaitWell(t, c.Nodes[1], "a new cluster is well")
 	nodetest.Await(t, "all nodes answer in time when asked for advice", func() bool {
 		r, err := c.Nodes[2].Operator.Cluster.GetAdvice(t.Context(), &granaryv1.GetAdviceRequest{})

@@ -27,8 +27,6 @@ type Cluster struct {
 	gossip string // of the first node
 	edit   []func(*node.Config)
 	clock  clock
-
-	accessTimeout time.Duration // 0: the default
 }
 
 // Member is one node of a cluster. What it says to the store, and what others say
@@ -69,19 +67,6 @@ func StartCluster(t testing.TB, store string, n int, edit ...func(*node.Config))
 	return c
 }
 
-// StartPatientCluster is [StartCluster] for tests in which no call may fail. Its gateways wait for a
-// caller's permissions as long as a lease lasts, because a busy machine can exceed the usual 2 s.
-func StartPatientCluster(t testing.TB, store string, n int, edit ...func(*node.Config)) *Cluster {
-	t.Helper()
-	c := StartCluster(t, store, 0, edit...)
-	c.accessTimeout = Lease
-	for range n {
-		c.Add()
-	}
-	c.Settle(c.Nodes...)
-	return c
-}
-
 // Add starts one more node, and returns when it is a member.
 func (c *Cluster) Add(edit ...func(*node.Config)) *Member {
 	c.t.Helper()
@@ -110,7 +95,7 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	}}, c.edit, edit)...)
 	m.Name = m.cfg.Node
 	m.doubles.Clock, m.doubles.RenewEvery, m.doubles.PeerTimeout = c.clock.now, renewEvery, Lease
-	m.doubles.Table, m.doubles.AccessTimeout = Table, c.accessTimeout
+	m.doubles.Table = Table
 	c.Nodes = append(c.Nodes, m)
 	return m
 }

@@ -86,6 +86,7 @@ func StartWithModel(t testing.TB, edit ...func(*node.Config)) *Server {
 func newServer(t testing.TB, edit ...func(*node.Config)) *Server {
 	t.Helper()
 	s := &Server{t: t, Data: t.TempDir(), logs: newLogbook(t), doubles: node.Doubles{Embedder: embed.NewStub()}}
+	s.doubles.AccessTimeout = Lease // a busy machine can exceed the default of 2 s
 	s.cfg = node.Config{Dev: true, Tier: "unlimited", Data: s.Data, Listen: "127.0.0.1:0", LogLevel: "debug"}
 	s.cfg.Metrics.Listen = "127.0.0.1:0"
 	s.cfg.Tracing.Endpoint = "none"      // whatever the environment says
