@@ -309,8 +309,7 @@ func uploadAcross(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, kb str
 // eachThroughEach writes to a knowledge base of each node through each node, and
 // follows it through each: what one acknowledged, all others show at once.
 func eachThroughEach(t *testing.T, c *nodetest.Cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := t.Context()
 	for _, owner := range c.Nodes {
 		kb := c.KBs(owner, "dev", "each-"+owner.Name, 1)[0]
 		owner.CreateKB(t, kb)
