@@ -180,9 +180,6 @@ func (s *Store) release() error {
 		errs = append(errs, s.writer.db.Close())
 		s.writer.reserve.save()
 	}
-	if s.codec != nil {
-		s.codec.Close()
-	}
 	if s.lock != nil {
 		errs = append(errs, unlockFolder(s.lock))
 	}

@@ -142,9 +142,6 @@ func (s *Store) release() {
 			p.Close()
 		}
 	}
-	if s.codec != nil {
-		s.codec.Close()
-	}
 }
 
 // outcomes counts how appends ended.

@@ -104,7 +104,6 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	var mark int64
 	if !cfg.Lone {
 		if _, mark, err = inner.KeyChanges(ctx, -1, 0); err != nil {
-			s.codec.Close()
 			return nil, err
 		}
 	}
@@ -116,7 +115,6 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	s.stop = func() {
 		cancel()
 		watcher.Wait()
-		s.codec.Close()
 	}
 	return s, nil
 }

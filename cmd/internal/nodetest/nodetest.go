@@ -161,6 +161,15 @@ func (s *Server) Stop() {
 	}
 }
 
+// Abort stops the node with a deadline that has already passed.
+func (s *Server) Abort() error {
+	ctx, cancel := context.WithTimeout(context.Background(), 0)
+	defer cancel()
+	n := s.node
+	s.node = nil
+	return n.Stop(ctx)
+}
+
 // Restart stops the node and starts another on the same data.
 func (s *Server) Restart() {
 	s.t.Helper()

@@ -32,7 +32,8 @@ type Codec struct {
 	crc *crc32.Table
 }
 
-// New makes a codec; Close ends it.
+// New makes a codec. It needs no closing, because zstd starts goroutines only for streams. Closing the decoder
+// would make a read that outlives its store panic, or report corruption.
 func New() (*Codec, error) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(zstd.SpeedDefault),
 		zstd.WithWindowSize(packWindow),
@@ -46,12 +47,6 @@ func New() (*Codec, error) {
 		return nil, fmt.Errorf("codec: zstd: %w", err)
 	}
 	return &Codec{enc: enc, dec: dec, crc: crc32.MakeTable(crc32.Castagnoli)}, nil
-}
-
-// Close ends the codec.
-func (c *Codec) Close() {
-	_ = c.enc.Close() // was never given a stream
-	c.dec.Close()
 }
 
 // Sum is the CRC-32C of b.

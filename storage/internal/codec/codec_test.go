@@ -15,7 +15,6 @@ func newCodec(t testing.TB) *Codec {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.Close)
 	return c
 }
 
