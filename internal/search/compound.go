@@ -18,6 +18,7 @@ import (
 type part struct {
 	start, end int
 	digits     bool // has a digit
+	filtered   bool // no token that begins with it passes the filter
 }
 
 // scanWord emits the word or compound at start and returns where it ends.
@@ -31,9 +32,14 @@ func (t *tokenizer) scanWord(text string, start int) int {
 		}
 		end = t.readParts(text, next)
 	}
+	if t.filter != nil && isASCII(text[start:end]) {
+		for i, p := range t.parts {
+			t.parts[i].filtered = t.filter.rejectsStart(text[p.start:p.end])
+		}
+	}
 	if len(t.parts) == 1 {
 		t.emitAcronym(text, start, end)
-		t.emitSpan(text, start, end, token{stem: !t.parts[0].digits, counted: true, acronym: isAcronym(text[start:end])})
+		t.emitPart(text, t.parts[0])
 	} else {
 		t.emitCompound(text)
 	}
@@ -82,6 +88,10 @@ func (t *tokenizer) readParts(text string, start int) int {
 	var last rune
 	end := start
 	for runes := 0; end < len(text) && runes < maxTokenRunes; runes++ {
+		if n := skipLowercase(text[:min(len(text), end+maxTokenRunes-runes)], end) - end; n > 0 {
+			last, end, runes = 'a', end+n, runes+n-1
+			continue
+		}
 		r, size := decode(text, end)
 		switch class := classOf(r); {
 		case class == classSkip:
@@ -205,7 +215,13 @@ func (t *tokenizer) emitCompound(text string) {
 		if i > 0 && (n > 2 || t.hasDigitSeparator(text, i) && text[t.parts[i-1].end] != '-') {
 			t.emitJoined(text, i-1, i+1, false)
 		}
-		t.emitSpan(text, p.start, p.end, token{stem: !p.digits, counted: true, part: true, acronym: isAcronym(text[p.start:p.end])})
+		t.emitPart(text, p)
+	}
+}
+
+func (t *tokenizer) emitPart(text string, p part) {
+	if !p.filtered {
+		t.emitSpan(text, p.start, p.end, token{stem: !p.digits, counted: true, part: len(t.parts) > 1, acronym: isAcronym(text[p.start:p.end])})
 	}
 }
 
@@ -219,8 +235,8 @@ func (t *tokenizer) hasDigitSeparator(text string, i int) bool {
 // become "-" if written is false.
 func (t *tokenizer) emitJoined(text string, from, to int, written bool) {
 	start, end := t.parts[from].start, t.parts[to-1].end
-	if end-start > 4*maxTokenRunes {
-		return // pairs are enough to find it
+	if t.parts[from].filtered || end-start > 4*maxTokenRunes { // pairs are enough to find a long one
+		return
 	}
 	t.buf = t.buf[:0]
 	digits := false

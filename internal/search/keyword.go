@@ -2,7 +2,6 @@ package search
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 )
 
@@ -153,35 +152,24 @@ type scorer struct {
 	weight, fixed, perTerm float32
 }
 
-// add decodes the list inline instead of using postingReader, because this is the inner loop of
-// every keyword search.
+// add is the inner loop of every keyword search. It decodes a batch of postings before it scores them, so that
+// no mispredicted branch interrupts the divisions.
 func (s scorer) add(list []byte) {
-	n, size := binary.Uvarint(list)
-	list = list[size:]
-	lengths := s.lengths
-	scores := s.into.scores[s.base:][:len(lengths)]
+	var batch [128]posting
+	for r := readPostings(list); r.left > 0; {
+		s.addBatch(r.nextBatch(batch[:]))
+	}
+}
+
+func (s *scorer) addBatch(batch []posting) {
+	lengths, base, weight, fixed, perTerm := s.lengths, s.base, s.weight, s.fixed, s.perTerm
+	scores := s.into.scores[base:][:len(lengths)]
 	touched, found := s.into.touched, s.into.n
-	chunk := -1
-	for at := 0; n > 0; n-- {
-		v := uint64(list[at])
-		at++
-		if v >= 0x80 {
-			v, size = binary.Uvarint(list[at-1:])
-			at += size - 1
-		}
-		chunk += int(v>>1) + 1
-		frequency := float32(1)
-		if v&1 != 0 {
-			f, size := binary.Uvarint(list[at:])
-			at += size
-			frequency = float32(f + 2)
-		}
-		score := scores[chunk]
-		touched[found] = s.base + uint32(chunk)
-		if score == 0 {
-			found++
-		}
-		scores[chunk] = score + termScore(s.weight, frequency, s.fixed, s.perTerm, lengths[chunk])
+	for _, p := range batch {
+		score := scores[p.chunk]
+		touched[found] = base + p.chunk
+		found += int((math.Float32bits(score) - 1) >> 31) // 1 if the score is zero
+		scores[p.chunk] = score + termScore(weight, float32(p.freq), fixed, perTerm, lengths[p.chunk])
 	}
 	s.into.n = found
 }

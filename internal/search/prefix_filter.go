@@ -77,6 +77,15 @@ func (s *prefixFilter) matchesPrefix(text string) bool {
 	return false
 }
 
+// rejectsStart reports whether no ASCII word that begins with these characters passes.
+func (s *prefixFilter) rejectsStart(start string) bool {
+	if len(start) < 2 {
+		return false
+	}
+	first, second := start[0]|0x20, start[1]|0x20
+	return first-'a' < 26 && second-'a' < 26 && !s.matchesFirstTwo(first, second)
+}
+
 // passes reports whether the text of a token may match the query.
 func (s *prefixFilter) passes(word []byte) bool {
 	switch first, _ := utf8.DecodeRune(word); {

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"sort"
 )
@@ -23,7 +24,8 @@ type wordScores struct {
 	sums           *accumulator // of the words that were read
 	unread         []unreadWord
 	fixed, perTerm float32
-	postings       int // read so far
+	postings       int     // read so far
+	floor          float32 // the last result of contenders; sums only grow, so the next one is no lower
 }
 
 type unreadWord struct {
@@ -85,6 +87,7 @@ func (w *wordScores) read(ctx context.Context, n int) error {
 
 // best returns the limit best chunks that are allowed and have a score, in no order.
 func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scoredChunk, error) {
+	w.floor = 0
 	for len(w.unread) > 0 {
 		if w.maySkip(allowed, limit) {
 			return w.bestByLookups(allowed, limit), nil
@@ -122,9 +125,9 @@ func (w *wordScores) maySkip(allowed []bitmap, limit int) bool {
 
 func (w *wordScores) bestByLookups(allowed []bitmap, limit int) []scoredChunk {
 	near, floor := w.contenders(w.sums.touched[:w.sums.n], allowed, limit, w.unread[0].maxRemaining)
-	top := newScoreHeap(limit)
+	top := newScoreHeap(limit, floor)
 	for i := range near {
-		near[i].score = w.scoreIfAbove(near[i].chunk, max(floor, top.floor()))
+		near[i].score = w.scoreIfAbove(near[i].chunk, top.floor())
 		top.offer(near[i].score)
 	}
 	return w.view.cutAt(near, top.floor(), limit)
@@ -134,8 +137,8 @@ func (w *wordScores) bestByLookups(allowed []bitmap, limit int) []scoredChunk {
 // It also returns the chunks that could reach that floor by gaining more. They are valid until the
 // next call.
 func (w *wordScores) contenders(chunks []uint32, allowed []bitmap, limit int, more float32) (near []scoredChunk, floor float32) {
-	v, a, top := w.view, w.sums, newScoreHeap(limit)
-	near, least := a.near[:0], float32(0)
+	v, a, top := w.view, w.sums, newScoreHeap(limit, w.floor)
+	near, least := a.near[:0], max(0, w.floor/roundingSlack-more)
 	at := 0 // segment of the previous chunk: lists are ordered by segment
 	for _, c := range chunks {
 		score := a.scores[c]
@@ -151,7 +154,7 @@ func (w *wordScores) contenders(chunks []uint32, allowed []bitmap, limit int, mo
 			least = max(0, top.floor()/roundingSlack-more)
 		}
 	}
-	a.near = near
+	a.near, w.floor = near, top.floor()
 	return slices.DeleteFunc(near, func(s scoredChunk) bool { return s.score <= least }), top.floor()
 }
 
@@ -218,11 +221,11 @@ func (v *View) firstPositions(chunks []scoredChunk, n int) []chunkPosition {
 	return first
 }
 
-// scoreHeap is a min-heap of the highest scores, initially all zeros. Unlike [topK] it does not
+// scoreHeap is a min-heap of the highest scores, initially all at a known floor. Unlike [topK] it does not
 // break ties, which are frequent in keyword scores.
 type scoreHeap []float32
 
-func newScoreHeap(limit int) scoreHeap { return make(scoreHeap, limit) }
+func newScoreHeap(limit int, floor float32) scoreHeap { return slices.Repeat(scoreHeap{floor}, limit) }
 
 func (h scoreHeap) floor() float32 { return h[0] }
 
@@ -232,8 +235,8 @@ func (h scoreHeap) offer(score float32) {
 	}
 	at := 0
 	for child := 1; child < len(h); child = 2*at + 1 {
-		if child+1 < len(h) && h[child+1] < h[child] {
-			child++
+		if child+1 < len(h) { // picks the lower child without a branch: positive floats are ordered like their bits
+			child += int((math.Float32bits(h[child+1]) - math.Float32bits(h[child])) >> 31)
 		}
 		if h[child] >= score {
 			break

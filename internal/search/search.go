@@ -350,7 +350,7 @@ func (r *searchRun) sortCandidates() []*candidate {
 // documents.
 func (r *searchRun) topCandidates() []*candidate {
 	for n := 2 * r.query.TopN; n < len(r.found); n *= 2 {
-		top := newScoreHeap(n)
+		top := newScoreHeap(n, 0)
 		for i := range r.found {
 			top.offer(float32(r.found[i].score))
 		}

@@ -49,13 +49,18 @@ type Shortlist struct {
 func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, error) {
 	s := search{query: q, parts: parts, best: make(heap, 0, n), seen: make([]Candidate, 0, 4*n), floor: float32(math.Inf(-1))}
 	clusters, order := q.rank(parts)
-	for goal := firstGoal(parts); len(order) > 0; goal = growth * float64(s.allowed) {
+	goal, readAll := firstGoal(parts)
+	for ; len(order) > 0; goal = growth * float64(s.allowed) {
 		if err := ctx.Err(); err != nil {
 			return Shortlist{}, err
 		}
 		before := len(s.seen)
 		for len(order) > 0 && float64(s.allowed) <= goal {
 			s.visit(clusters[order.pop().number()])
+		}
+		if readAll {
+			s.visitAll(clusters, order)
+			order = nil
 		}
 		if len(s.best) == n && float64(s.keptSince(before)) <= convergedShare*float64(n) {
 			break
@@ -64,16 +69,13 @@ func (q *Query) Search(ctx context.Context, parts []Part, n int) (Shortlist, err
 	return Shortlist{Candidates: s.candidates(), Read: s.read, Visited: len(clusters) - len(order), Clusters: len(clusters)}, nil
 }
 
-// firstGoal returns how many allowed rows the first round reads.
-func firstGoal(parts []Part) float64 {
+// firstGoal returns how many allowed rows the first round reads, and whether all others follow it.
+func firstGoal(parts []Part) (goal float64, readAll bool) {
 	rows, allowed := 0, 0
 	for _, p := range parts {
 		rows, allowed = rows+p.Set.rows.len(), allowed+p.Allowed
 	}
-	if rows <= maxRowsReadWhole {
-		return math.Inf(1)
-	}
-	return firstRound * math.Sqrt(float64(allowed))
+	return firstRound * math.Sqrt(float64(allowed)), rows <= maxRowsReadWhole
 }
 
 // cluster is a cluster of a part, with the dot product of its centre and the query.
@@ -112,6 +114,19 @@ type search struct {
 	floor   float32     // lowest estimate in best, once it is full
 	read    int
 	allowed int // approximate number of allowed rows read
+}
+
+// visitAll reads the remaining clusters in memory order, which lets the CPU prefetch them.
+func (s *search) visitAll(clusters []cluster, remaining heap) {
+	unread := make([]bool, len(clusters))
+	for _, e := range remaining {
+		unread[e.number()] = true
+	}
+	for i, c := range clusters {
+		if unread[i] {
+			s.visit(c)
+		}
+	}
 }
 
 // visit reads the codes of a cluster.
