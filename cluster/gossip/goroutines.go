@@ -2,9 +2,11 @@ package gossip
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"runtime/pprof"
 	"time"
 )
@@ -30,17 +32,29 @@ func (g goroutines) do(ctx context.Context, f func()) {
 // which the whole process stood still does not count: nobody could end in it.
 func (g goroutines) wait(timeout time.Duration) error {
 	for pause := pollFirst; ; pause = min(2*pause, pollMost) {
-		var all bytes.Buffer
-		if err := pprof.Lookup("goroutine").WriteTo(&all, 1); err != nil {
+		<-time.After(pause) // first, because the library has only just told them to end
+		switch running, err := g.anyRunning(); {
+		case err != nil:
 			return fmt.Errorf("gossip: goroutine profile: %w", err)
-		}
-		if !bytes.Contains(all.Bytes(), []byte(g.label)) {
+		case !running:
 			return nil
 		}
-		if timeout <= 0 {
+		if timeout -= pause; timeout <= 0 {
 			return errGoroutines
 		}
-		timeout -= pause
-		<-time.After(pause)
 	}
+}
+
+// anyRunning looks for the label in a binary profile. The text format would symbolize each stack separately.
+func (g goroutines) anyRunning() (bool, error) {
+	var compressed bytes.Buffer
+	if err := pprof.Lookup("goroutine").WriteTo(&compressed, 0); err != nil {
+		return false, err
+	}
+	r, err := gzip.NewReader(&compressed)
+	if err != nil {
+		return false, err
+	}
+	profile, err := io.ReadAll(r)
+	return bytes.Contains(profile, []byte(g.label)), err
 }
