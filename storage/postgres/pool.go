@@ -45,9 +45,8 @@ type pool struct {
 // on where it is off, and kept where it asks for more than that;
 // transaction_timeout exists from PostgreSQL 17 on.
 const adjust = `
-	SELECT set_config(name, CASE name WHEN 'synchronous_commit' THEN 'on' ELSE $1 END, false)
-	FROM pg_settings
-	WHERE (name = 'synchronous_commit' AND setting = 'off') OR name = 'transaction_timeout'`
+	SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', false) END,
+		CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL THEN set_config('transaction_timeout', $1, false) END`
 
 // openPool makes a pool whose sessions have the role from their beginning on: they
 // never are the login, which owns the tables.
