@@ -129,15 +129,20 @@ check_calm() {
 }
 
 # SQLite is C turned into Go (modernc.org). Its memory is not of Go's heap, so the race
-# detector and its checks of pointers see nothing there, at half the cost of all tests.
+# detector sees nothing there, at half the cost of all tests.
 # Of its packages only the translated C itself may go without the detector: others bring
 # copies of generic functions, such as those of sync.Map, which everybody then uses.
 # The ring that partitions are placed by is built by one goroutine, in a library without
 # generic functions: there the detector would take a tenth of the time of all tests of clusters.
+# Unsafe pointers are checked in our own code only. The linker would load debug information and then drop it.
 race=(
-	-race '-gcflags=modernc.org/...=-d=checkptr=0' '-gcflags=modernc.org/sqlite/lib=-race=false'
-	'-gcflags=github.com/buraksezer/consistent=-race=false'
+	go test -race '-gcflags=all=-dwarf=false -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false'
+	'-gcflags=modernc.org/sqlite/lib=-dwarf=false -race=false' '-gcflags=github.com/buraksezer/consistent=-dwarf=false -race=false'
 )
+# The detector's build for x86-64-v3 uses SIMD instructions, and links without a search of libgcc.
+if /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 (supported' >/dev/null; then
+	race=(env GOAMD64=v3 "${race[@]}" -ldflags=-libgcc=none)
+fi
 
 # The longest begin first, so that none is left running alone at the end.
 long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
@@ -202,7 +207,7 @@ run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
 run run_sized
 rest=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${long[@]}" ./... |
 	grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
-run go test "${race[@]}" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
+run "${race[@]}" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
 wait "$beside" || failed=1
 trap - EXIT
 tee -a "$log" <build/test-e2e.log
