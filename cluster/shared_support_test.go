@@ -308,7 +308,7 @@ func join(t testing.TB, a *authority, name string, edit ...func(*cluster.Config)
 		Kinds: []cluster.Kind{{Name: "kb", Request: newText, Reply: newText, New: func(kind, tenant, id string) actor.Actor {
 			return &counterGrain{n: func() *cluster.Node { return m.Node }, d: m.door, id: cluster.Identity{Kind: kind, Tenant: tenant, ID: id}}
 		}}},
-		Shared: &cluster.Shared{Store: m.door, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing}}
+		Shared: &cluster.Shared{Store: m.door, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing, Table: smallTable}}
 	for _, e := range edit {
 		e(&cfg)
 	}
@@ -361,3 +361,6 @@ func settled(t testing.TB, ms ...*member) {
 		return true
 	})
 }
+
+// smallTable is computed much faster than the default table, which the end-to-end tests use.
+var smallTable = protocol.TableConfig{Partitions: 1021, Replication: 200, Load: protocol.DefaultLoad}

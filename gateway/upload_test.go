@@ -25,6 +25,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -105,6 +106,7 @@ func TestUploadsThatAreNone_C3(t *testing.T) {
 
 // TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3 sends 64 MiB + 1 byte by gRPC.
 func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
+	testsize.Large(t)
 	w := start(t)
 	w.blobs.discard = true
 	const usual = 64 << 20

@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -276,7 +277,7 @@ func TestB4_ACallWithATokenAllocatesNothing_P8(t *testing.T) {
 // that die with tokens in hand, clocks that differ. Each window is charged what was spent of
 // its tokens; what is lost is bounded.
 func TestB4_NoScheduleAdmitsMoreThanTheLimit(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range testsize.Of[uint64](12, 1) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(seed, 1))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/testsize"
 )
 
 // load describes the tasks of one knowledge base.
@@ -67,7 +68,7 @@ func jain(got []time.Duration) float64 {
 func TestOneNoisyNeighbourTakesNoMoreThanItsShare_P3(t *testing.T) {
 	t.Parallel()
 	for _, among := range []string{"tenants", "knowledge bases"} {
-		for seed := range uint64(5) {
+		for seed := range testsize.Of[uint64](5, 1) {
 			t.Run(fmt.Sprintf("%s/%d", among, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					var loads []load

@@ -13,12 +13,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/internal/testsize"
 )
 
 // call finds where a command line of ours begins: alone, behind a variable, in a pipe.
 var call = regexp.MustCompile(`(?:^|[|;&()] *|[A-Z_]+=[^ ]* )(?:\./bin/)?granary +`)
 
 func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
+	testsize.Large(t)
 	pages := []string{"../../README.md"}
 	err := filepath.WalkDir("../../docs", func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".md") {

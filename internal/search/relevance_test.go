@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/testsize"
 )
 
 // relevanceSet is a labelled set of passages and questions, which are worded
@@ -84,6 +85,7 @@ func meanNDCG(t *testing.T, b *embed.Builtin, set relevanceSet, x *search.Index,
 }
 
 func TestC5_HybridSearchAnswersParaphrasedQuestions(t *testing.T) {
+	testsize.Large(t)
 	data, err := os.ReadFile("testdata/paraphrases.json")
 	if err != nil {
 		t.Fatal(err)

@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/testsize"
 )
 
 // The planes of a large document are made once, of their final size: what they
 // would be copied to while growing, and the room left over, is memory too.
 func TestWithVectorsTakesNoMoreRoomThanItsVectors(t *testing.T) {
+	testsize.Large(t)
 	const chunks, dims = 1000, 64
 	texts := make([]pipeline.Chunk, chunks)
 	embeddings := make([]pipeline.Embedding, chunks)

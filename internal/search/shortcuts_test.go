@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/testsize"
 )
 
 // skewedText has words of which few are frequent, some of them with an accent.
@@ -46,6 +47,7 @@ func skewedView(t *testing.T, r *rand.Rand) *View {
 }
 
 func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
+	testsize.Large(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	v, skipped := skewedView(t, r), 0
 	byScore := func(a, b scoredChunk) int {
@@ -152,6 +154,7 @@ func TestC5_TheFirstOfASpreadAreThoseOfTheWhole(t *testing.T) {
 
 // Else a word that a search found would not be marked.
 func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
+	testsize.Large(t)
 	pieces := strings.Fields(`a b c d e g h i k l n o qu s t u y ä é ñ ß ø ı ğ ã sk ing ied ies ed ly bility ational ization ness ously
 		aux eaux ement heden en ung ción mente ları ban ssa 't 7 а е ё и й ост ая ться ейш`)
 	r := rand.New(rand.NewPCG(3, 1))
@@ -255,6 +258,7 @@ func wordy(r *rand.Rand, n int) string {
 }
 
 func TestC5_APassageIsShownAsItsTextIs(t *testing.T) {
+	testsize.Large(t)
 	r := rand.New(rand.NewPCG(5, 1))
 	languages, marked := []string{"", "ar", "de", "en", "pl", "ru", "tr"}, 0
 	for i := range 1500 {

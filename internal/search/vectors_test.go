@@ -112,6 +112,7 @@ func TestP4_RecallAgainstExactFloatsIsOneOnClusteredData(t *testing.T) {
 // Near-duplicates crowd closer than the high plane can tell apart: only a second
 // pass can prove the answer.
 func TestP4_NearDuplicatesAreToldApartByASecondPass(t *testing.T) {
+	testsize.Large(t)
 	random := rand.New(rand.NewPCG(5, 5))
 	base := clustered(random, 1, 64, 1)[0]
 	vectors := make([][]float32, 2000)

@@ -9,16 +9,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -58,16 +56,10 @@ func (w *world) dump(t *testing.T) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	if w.dir != "" {
-		err := filepath.WalkDir(w.dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
-			}
-			data, err := os.ReadFile(path)
+		for path, data := range embeddedtest.ReadFiles(t, w.dir) {
 			out.WriteString(path)
 			out.Write(data)
-			return err
-		})
-		check(t, err)
+		}
 		return out.Bytes()
 	}
 	db := w.db(t)

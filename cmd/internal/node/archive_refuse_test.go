@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -99,6 +100,7 @@ func wantLoose(t *testing.T, what, data string) {
 // I3: what can be known before the sources is refused before they are read, and nothing of
 // them is left.
 func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	const mib = 32 // some 8 are under way when the answer comes
 	data := heavy(t, mib)

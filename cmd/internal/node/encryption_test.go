@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -38,11 +39,7 @@ func tryStart(t *testing.T, cfg node.Config) error {
 func inFiles(t *testing.T, dir string, texts ...string) []string {
 	t.Helper()
 	var found []string
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		data, err := os.ReadFile(path)
+	for path, data := range embeddedtest.ReadFiles(t, dir) {
 		for _, text := range texts {
 			for _, form := range []string{text, hex.EncodeToString([]byte(text)), base64.RawStdEncoding.EncodeToString([]byte(text[:len(text)/3*3]))} {
 				if bytes.Contains(data, []byte(form)) {
@@ -50,10 +47,6 @@ func inFiles(t *testing.T, dir string, texts ...string) []string {
 				}
 			}
 		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	return found
 }

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -111,7 +112,22 @@ var (
 	incomparable = regexp.MustCompile(`(?i)^(.*time|.*_at|created|.*revision|uid|etag|requestId|resumeToken|uploadToken|took|.*duration|meanLatency|` +
 		`entries|waitReason|hours|days)$`)
 	randomID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-[\w-]+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}|grns_[\w.-]+`)
+
+	isIncomparable = memoize(incomparable.MatchString)
+	maskIDs        = memoize(func(s string) string { return randomID.ReplaceAllString(s, "ID") })
 )
+
+// memoize caches the results of f. Responses repeat their strings, and regexp is slow under the race detector.
+func memoize[T any](f func(string) T) func(string) T {
+	var results sync.Map
+	return func(s string) T {
+		result, ok := results.Load(s)
+		if !ok {
+			result, _ = results.LoadOrStore(s, f(s))
+		}
+		return result.(T)
+	}
+}
 
 // comparable returns what must be equal in both worlds.
 func (w *world) comparable(v any) any {
@@ -120,7 +136,7 @@ func (w *world) comparable(v any) any {
 		if inner, isObject := parseJSON([]byte(v)).(map[string]any); isObject { // the text of an MCP result
 			return w.comparable(inner)
 		}
-		return randomID.ReplaceAllString(strings.ReplaceAll(v, w.tenant, "TENANT"), "ID")
+		return maskIDs(strings.ReplaceAll(v, w.tenant, "TENANT"))
 	case []any:
 		var out []any
 		for _, item := range v {
@@ -146,7 +162,7 @@ func (w *world) comparableFields(fields map[string]any) map[string]any {
 		case name == "value" && fields["debug"] != nil: // the same error detail in binary, with its map in random order
 		case name == "steps": // whether a query's embedding was cached depends on timing
 			out[name] = slices.DeleteFunc(w.comparable(value).([]any), func(s any) bool { return s.(map[string]any)["name"] == "embed" })
-		case !incomparable.MatchString(name):
+		case !isIncomparable(name):
 			out[name] = w.comparable(value)
 		}
 	}

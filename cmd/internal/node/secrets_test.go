@@ -9,7 +9,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/embedded"
+	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/sealed"
 	"granary.dev/granary/storage/sealed/sealedtest"
 )
@@ -112,16 +112,8 @@ func sealedIn(t *testing.T, s *sealed.Store) (out serverSecrets) {
 func allFiles(t *testing.T, dir string) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		data, err := os.ReadFile(path)
+	for _, data := range embeddedtest.ReadFiles(t, dir) {
 		out.Write(data)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	return out.Bytes()
 }

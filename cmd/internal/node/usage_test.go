@@ -3,9 +3,6 @@ package node_test
 import (
 	"bytes"
 	"context"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +10,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/nodetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/embeddedtest"
 )
 
 // report gives the total of the last days, as an operator sees it.
@@ -151,18 +149,10 @@ func TestC6_FeedbackIsKeptListedAndCounted_F2(t *testing.T) {
 	s.Restart()
 	check()
 	s.Stop()
-	err := filepath.WalkDir(s.Data, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return err
-		}
-		data, err := os.ReadFile(path)
+	for path, data := range embeddedtest.ReadFiles(t, s.Data) {
 		if bytes.Contains(data, []byte(secret)) {
 			t.Errorf("%s has a comment in plain", path)
 		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	s.Restart()
 	if _, err := s.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "handbook"}); err != nil {

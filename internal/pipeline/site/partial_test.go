@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/testsize"
 )
 
 func gzipped(text string) string {
@@ -23,6 +24,7 @@ const loginPage = `<html><title>Depot</title><form><input name="user"><input typ
 
 // K2: a sitemap that is damaged in any way makes the listing partial, wherever it was found.
 func TestADamagedSitemapMakesTheListingPartial_K2(t *testing.T) {
+	testsize.Large(t)
 	const a, b = "https://example.com/a", "https://example.com/b"
 	xml, text := gzipped(urlset(a, b)), gzipped(a+"\n"+b+"\n")
 	damaged := map[string]string{
