@@ -138,8 +138,15 @@ func collectAt(t *testing.T, s *Store, now time.Time) {
 }
 
 func TestConformance(t *testing.T) {
-	storagetest.Run(t, func(t *testing.T) storagetest.Stores {
-		url := shared.Database(t)
-		return stores(openAt(t, url), url)
+	url, reset := shared.ReusableDatabase(t)
+	s := openAt(t, url)
+	storagetest.Run(t, func(sub *testing.T) storagetest.Stores {
+		reset(sub)
+		select {
+		case <-s.collected: // Reopen has closed it
+			s = openAt(t, url)
+		default:
+		}
+		return stores(s, url)
 	}, storagetest.Options{})
 }

@@ -140,16 +140,29 @@ func (w *world) stores(s *sealed.Store) storagetest.Stores {
 
 // I2: what encrypts keeps all promises of the store below it.
 func TestConformance(t *testing.T) {
-	onEach(t, func(t *testing.T, first *world) {
+	options := storagetest.Options{Writers: 16}
+	t.Run("embedded", func(t *testing.T) {
 		storagetest.Run(t, func(t *testing.T) storagetest.Stores {
 			w := onFolder(t)
-			if first.url != "" {
-				w = onPostgres(t)
-			}
 			return w.stores(w.open(t))
-		}, storagetest.Options{Writers: 16})
+		}, options)
+	})
+	t.Run("postgres", func(t *testing.T) {
+		url, reset := shared.ReusableDatabase(t)
+		w := &world{master: newMaster(t), url: url}
+		inner := w.inner(t).(*postgres.Store)
+		defer func() { check(t, inner.Close()) }()
+		storagetest.Run(t, func(t *testing.T) storagetest.Stores {
+			reset(t)
+			return w.stores(w.over(t, keptOpen{inner}, sealed.Config{}))
+		}, options)
 	})
 }
+
+// keptOpen lets several tests use the connections of one store.
+type keptOpen struct{ *postgres.Store }
+
+func (keptOpen) Close() error { return nil }
 
 // copyFolder copies what a crash would leave: database, log and blobs, without the
 // shared memory of the processes of the old boot.

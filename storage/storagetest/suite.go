@@ -8,9 +8,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -19,8 +21,7 @@ import (
 	"granary.dev/granary/internal/testsize"
 )
 
-// Stores is one freshly opened, empty store under test. The opener closes it
-// with t.Cleanup.
+// Stores is one empty store under test. The opener closes it, or empties it for the next test.
 type Stores struct {
 	Journal journal.Store
 	Blobs   journal.BlobStore
@@ -268,12 +269,8 @@ func (s *suite) blob(t *testing.T, tenant, id string) []byte {
 // noise is n bytes that differ from seed to seed.
 func noise(seed uint64, n int) []byte {
 	b := make([]byte, n)
-	x := seed*0x9e3779b97f4a7c15 + 1
-	for i := range b {
-		x ^= x << 13
-		x ^= x >> 7
-		x ^= x << 17
-		b[i] = byte(x)
-	}
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], seed)
+	_, _ = rand.NewChaCha8(key).Read(b) // never fails
 	return b
 }
