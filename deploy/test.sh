@@ -14,8 +14,7 @@ if [ -z "${TMPDIR:-}" ] && [ -w /dev/shm ] && grep ' /dev/shm ' /proc/mounts | g
 	export TMPDIR=/dev/shm
 fi
 
-# Without the checkout's path in them, packages are built once for all checkouts.
-export GOFLAGS="-trimpath ${GOFLAGS:-}"
+. deploy/goenv.sh
 
 # Servers that tests start must not use the models that the user has downloaded.
 export GRANARY_MODELS_DIR=/nonexistent
@@ -59,7 +58,6 @@ has_prometheus() {
 if ! command -v "${CC:-gcc}" >/dev/null 2>&1; then
 	install "no C compiler for the race detector" gcc libc6-dev
 fi
-export CGO_ENABLED=1
 # The tests with PostgreSQL and Redis install Debian's packages themselves; here they must not
 # be skipped where that is possible. Network namespaces are for root, too; without them those
 # tests are skipped, and say so.
@@ -134,18 +132,22 @@ check_calm() {
 # copies of generic functions, such as those of sync.Map, which everybody then uses.
 # The ring that partitions are placed by is built by one goroutine, in a library without
 # generic functions: there the detector would take a tenth of the time of all tests of clusters.
-# Unsafe pointers are checked in our own code only. The linker would load debug information and then drop it.
+# Unsafe pointers are checked in our own code only. Each -gcflags replaces those of goenv.sh.
 race=(
-	go test -race '-gcflags=all=-dwarf=false -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false'
+	CGO_ENABLED=1 go test -race '-gcflags=all=-dwarf=false -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false'
 	'-gcflags=modernc.org/sqlite/lib=-dwarf=false -race=false' '-gcflags=github.com/buraksezer/consistent=-dwarf=false -race=false'
 )
 # The detector's build for x86-64-v3 uses SIMD instructions, and links without a search of libgcc.
 if /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 (supported' >/dev/null; then
-	race=(env GOAMD64=v3 "${race[@]}" -ldflags=-libgcc=none)
+	race=(GOAMD64=v3 "${race[@]}" -ldflags=-libgcc=none)
 fi
 
-# The longest begin first, so that none is left running alone at the end.
-long=(./cmd/internal/node ./actors ./storage/sealed ./storage/postgres ./storage/embedded ./gateway ./cluster/transport)
+# The longest begin first, so that none is left running alone at the end. So do those that mostly wait,
+# while the browser uses the CPU.
+long=(
+	./cmd/internal/node ./cluster/gossip ./storage/redis ./cmd/internal/cli ./cluster ./cmd/granary ./gateway/audit ./internal/pipeline/sandbox
+	./storage/postgres ./storage/sealed ./storage/bucket ./storage/pgtest ./cluster/transport ./actors ./storage/embedded ./gateway ./internal/search
+)
 
 # Tests that use internal/testsize run at full size without the detector, and reduced or not at all
 # with it. So do the conformance suites of stores. sized prints the folder and the name of each.
@@ -207,7 +209,7 @@ run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
 run run_sized
 rest=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${long[@]}" ./... |
 	grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
-run "${race[@]}" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
+run env "${race[@]}" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
 wait "$beside" || failed=1
 trap - EXIT
 tee -a "$log" <build/test-e2e.log

@@ -9,7 +9,7 @@ if ! commit=$(git rev-parse --verify --quiet "$from^{commit}"); then
 	echo "upgrade: the history has no $from; get all of it with: git fetch --unshallow" >&2
 	exit 1
 fi
-export GOFLAGS="-trimpath ${GOFLAGS:-}"
+. deploy/goenv.sh
 program=$PWD/build/releases/$commit/granary
 if [ ! -x "$program" ]; then
 	echo "upgrade: building the program of $from"

@@ -1,0 +1,4 @@
+# Sourced by the tests and by CI, so that all their steps share compiled packages.
+# -trimpath shares them between checkouts too. Without cgo, as in a release, and without debug
+# information, programs link faster.
+export GOFLAGS="-trimpath -gcflags=all=-dwarf=false ${GOFLAGS:-}" CGO_ENABLED=0
