@@ -70,9 +70,12 @@ func TestSessionSettingsAreOursWhateverTheAddressSays(t *testing.T) {
 	srv := ownServer(t, pgtest.Options{TCP: true, Settings: []string{"synchronous_commit=off", "default_transaction_isolation=serializable"}})
 	s := openAt(t, srv.URL("postgres")+"&statement_timeout=0&lock_timeout=0&idle_in_transaction_session_timeout=0")
 	for p, want := range map[*pool]map[string]string{
-		s.commits.pool: {"lock_timeout": "1s", "statement_timeout": "5s"},
-		s.bulk.pool:    {"lock_timeout": "10s", "statement_timeout": "1min"},
+		s.commits.pool: {"lock_timeout": "1s", "statement_timeout": "5s", "transaction_timeout": "10s"},
+		s.bulk.pool:    {"lock_timeout": "10s", "statement_timeout": "1min", "transaction_timeout": "2min"},
 	} {
+		if setting(t, p, "server_version_num") < "170000" {
+			delete(want, "transaction_timeout")
+		}
 		want["idle_in_transaction_session_timeout"] = "2s"
 		want["synchronous_commit"] = "on"
 		want["default_transaction_isolation"] = "read committed"
