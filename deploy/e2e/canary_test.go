@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/tracing/tracingtest"
 )
 
 // INV13, I2: whatever is secret, or a tenant's, is planted as a canary and then looked
@@ -29,6 +31,7 @@ func TestINV13_CanariesAppearNowhere(t *testing.T) {
 			content := a.use()
 			a.misuse(content)
 			a.scrape()
+			a.awaitSpans()
 			a.disturb(content)
 			a.scrape()
 			a.leave()
@@ -235,6 +238,15 @@ func (a *aviary) badConfigurations() {
 		}
 		_, _ = fmt.Fprintf(&a.public, "configuration %s: %s\n", name, out)
 	}
+}
+
+// awaitSpans waits until the node that disturb kills has exported its spans so far, which would otherwise
+// be lost unchecked. Spans are exported in order, so it is enough to wait for that of a new request.
+func (a *aviary) awaitSpans() {
+	const method = "TenantService/GetUsage"
+	since := time.Now()
+	a.call(a.nodes[len(a.nodes)-1], a.admin, method, "{}")
+	a.traces.Await(a.t, method, func(s tracingtest.Span) bool { return strings.HasSuffix(s.Name, method) && s.Start.After(since) })
 }
 
 // disturb kills parsers at their work and then a node at its.
