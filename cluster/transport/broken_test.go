@@ -88,7 +88,7 @@ func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 							t.Errorf("%s was not sent; handlers had it %d times", name, had.count(name))
 						}
 					}()
-					time.Sleep(time.Millisecond) // the backoff; spinning would starve the dial
+					runtime.Gosched()
 				case errors.Is(err, transport.ErrLost):
 					lost.Add(1)
 					defer func() {

@@ -140,7 +140,6 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 					refused.Add(1)
 				case errors.Is(err, transport.ErrNotSent):
 					notSent.Add(1)
-					time.Sleep(time.Millisecond) // the backoff; spinning would starve the restart
 				default:
 					t.Errorf("%s: %v, %v", name, r.GetOutcome(), err)
 				}

@@ -133,7 +133,7 @@ func (w *wordScores) bestByLookups(allowed []bitmap, limit int) []scoredChunk {
 	return w.view.cutAt(near, top.floor(), limit)
 }
 
-// contenders returns the lowest of the limit best sums of allowed chunks, or 0 if there are fewer.
+// contenders returns the lowest of the limit best sums of allowed chunks, but at least w.floor.
 // It also returns the chunks that could reach that floor by gaining more. They are valid until the
 // next call.
 func (w *wordScores) contenders(chunks []uint32, allowed []bitmap, limit int, more float32) (near []scoredChunk, floor float32) {

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/storage/embedded"
 )
 
-// ReadFiles returns the files of a data folder by their paths. It omits the disk reserve, which is 64 MiB of zeros.
+// ReadFiles returns the files of a data folder by their paths. It omits the disk reserve, which holds only zeros.
 func ReadFiles(t testing.TB, dir string) map[string][]byte {
 	t.Helper()
 	files := make(map[string][]byte)
