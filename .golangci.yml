@@ -82,7 +82,7 @@ linters:
           files: ["**/actors/internal/wire/*.go", "!$test"]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-storeio:
-          files: ["**/actors/internal/storeio/*.go", "!$test"]
+          files: ["**/actors/internal/storeio/*.go", "**/actors/internal/ids/*.go", "!$test"]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-models:
           files: ["**/actors/models/*.go", "!$test"]
@@ -123,6 +123,16 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-kbread:
+          files: ["**/actors/kbread/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-vectorcheck:
+          files: ["**/actors/vectorcheck/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/ingest, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-sourcesync:
           files: ["**/actors/sourcesync/*.go", "!$test"]
           list-mode: lax
@@ -141,7 +151,7 @@ linters:
         actors-kbgrain:
           files: ["**/actors/kbgrain/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/internal]
+          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/kbread, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-restore:
           files: ["**/actors/restore/*.go", "!$test"]

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -46,7 +47,7 @@ func (g *kbGrain) decideAddDocuments(m *nodev1.KnowledgeBaseCall) (decision, err
 	}
 	d := decision{reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Added{
-			Added: &granaryv1.BatchCreateDocumentsResponse{Batch: batch, StateCounts: batchCounts(g.kb, batch)}}}
+			Added: &granaryv1.BatchCreateDocumentsResponse{Batch: batch, StateCounts: kbread.CountBatch(g.kb, batch)}}}
 	}}
 	for _, a := range added {
 		d.events = append(d.events, a.Events...)
@@ -70,18 +71,8 @@ func (g *kbGrain) decideBatchCancel(m *nodev1.KnowledgeBaseCall) (decision, erro
 	events, err := g.kb.CancelBatch(r.GetBatch())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Cancelled{
-			Cancelled: &granaryv1.BatchCancelDocumentsResponse{StateCounts: batchCounts(g.kb, r.GetBatch())}}}
+			Cancelled: &granaryv1.BatchCancelDocumentsResponse{StateCounts: kbread.CountBatch(g.kb, r.GetBatch())}}}
 	}}, err
-}
-
-// batchCounts counts the documents of a batch by state.
-func batchCounts(k *kb.KB, id string) map[string]int64 {
-	counts, _ := k.Batch(id)
-	out := make(map[string]int64, len(counts))
-	for s, n := range counts {
-		out[s.String()] = int64(n)
-	}
-	return out
 }
 
 // decideBatchDelete deletes the listed documents and reports those that do not exist.
@@ -108,7 +99,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	if err := g.kb.Exists(); err != nil {
 		return decision{}, err
 	}
-	visit, err := listIterator(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
+	visit, err := kbread.Iterate(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
 	if err != nil {
 		return decision{}, err
 	}
@@ -118,11 +109,11 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	}
 	edit := kb.MetadataEdit{Remove: r.GetRemoveMetadata()}
 	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
-	selected, out := g.batchFilter(r), &granaryv1.BatchChangeDocumentsResponse{}
+	selected, out := newLister(g).Select(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
 	var bytes int
 	for d := range visit {
-		if !selected(d) || !matchesFilter(filter, d) {
+		if !selected(d) || !kbread.MatchesFilter(filter, d) {
 			continue
 		}
 		if out.GetChangedCount() == maxChangedDocuments || bytes > maxChangedBytes {
@@ -146,20 +137,6 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	}}, nil
 }
 
-// batchFilter returns a predicate for the documents that a request selects.
-func (g *kbGrain) batchFilter(r *granaryv1.BatchChangeDocumentsRequest) func(*kb.Document) bool {
-	f := r.GetFilter()
-	listed := g.listFilter(&granaryv1.ListDocumentsRequest{NameContains: f.GetNameContains()})
-	if f == nil {
-		named := documentIDSet(r.GetNames())
-		return func(d *kb.Document) bool { return named[d.ID] && listed(d) }
-	}
-	inState, excluded := g.stateFilter(f.GetStates()), documentIDSet(f.GetExceptNames())
-	return func(d *kb.Document) bool {
-		return (f.GetRevision() == 0 || d.CreatedSeq <= f.GetRevision()) && inState(d) && listed(d) && !excluded[d.ID]
-	}
-}
-
 // actionEvents decides an action for one document. It returns no events if the action does not apply.
 func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edit kb.MetadataEdit) ([]kb.Event, error) {
 	switch {
@@ -174,14 +151,6 @@ func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edi
 		return k.EditMetadata(d.ID, edit)
 	}
 	return nil, nil
-}
-
-func documentIDSet(names []string) map[string]bool {
-	out := make(map[string]bool, len(names))
-	for _, name := range names {
-		out[wire.ResourceID(name)] = true
-	}
-	return out
 }
 
 func metadataBytes(metadata map[string]string) (n int) {

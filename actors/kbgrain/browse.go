@@ -1,11 +1,66 @@
 package kbgrain
 
 import (
+	"cmp"
+	"context"
+	"slices"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
+
+// listDocuments returns a page of documents. A long filter over many documents takes seconds, so it is
+// evaluated off the mailbox first. Only documents that change meanwhile are evaluated on it.
+func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	filter, err := retrieval.ParseDocumentFilter(m.GetListDocuments().GetFilter(), m.GetHeader())
+	if err != nil {
+		g.reply(c, wire.ErrorReply(err))
+		return
+	}
+	var evaluated map[*kb.Document]bool // documents are immutable, so a changed one has another address
+	list := ifExists(fromState(func(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+		out, err := newLister(g).List(m.GetListDocuments(), func(d *kb.Document) bool {
+			matches, known := evaluated[d]
+			return matches || !known && kbread.MatchesFilter(filter, d)
+		})
+		if err != nil {
+			return wire.ErrorReply(err)
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
+	}))
+	if filter == nil {
+		list(g, c, m)
+		return
+	}
+	docs, tasks := slices.Collect(g.kb.All), &g.ensureWork().tasks
+	stop := context.AfterFunc(tasks.ctx, func() { c.Reply(nil, grain.MovedError()) })
+	tasks.run(func(ctx context.Context) error {
+		evaluated = make(map[*kb.Document]bool, len(docs))
+		for _, d := range docs {
+			if err := cmp.Or(ctx.Err(), c.Context().Err()); err != nil {
+				return err
+			}
+			evaluated[d] = kbread.MatchesFilter(filter, d)
+		}
+		return nil
+	}, func(err error) {
+		switch {
+		case !stop():
+		case err != nil:
+			c.Reply(nil, err)
+		case g.admit(c, m):
+			list(g, c, m)
+		}
+	})
+}
+
+func newLister(g *kbGrain) *kbread.Lister {
+	return &kbread.Lister{KB: g.kb, Revision: g.Head(), Now: g.cfg.Now(), State: g.visibleState, Proto: g.documentProto}
+}
 
 // suggest completes what a user is typing.
 func suggest(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {

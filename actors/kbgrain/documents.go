@@ -21,6 +21,17 @@ func (g *kbGrain) getDocument(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBase
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: g.documentProto(d)}}
 }
 
+// visibleState returns the state that clients see, including the stages that only a run knows. It must not
+// allocate, because lists call it for every document.
+func (g *kbGrain) visibleState(d *kb.Document) kb.DocumentState {
+	if g.work != nil {
+		if p := g.work.progress.find(d); p != nil {
+			return p.state
+		}
+	}
+	return d.State
+}
+
 // documentProto returns a document as clients see it, with its progress and the reason why it waits.
 func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
 	var p *progress

@@ -130,7 +130,7 @@ func (r *rebuilder) promoteIfComplete() {
 // isComplete reports whether the next generation has all documents.
 func (r *rebuilder) isComplete() bool {
 	b := r.ensurePlan()
-	if b.next.len() > 0 {
+	if b.next.Len() > 0 {
 		return false
 	}
 	for _, run := range b.runs {
@@ -268,7 +268,7 @@ func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
 // keywordOnlyCount counts the documents whose vectors are from neither the serving nor the interim model.
 func (r *rebuilder) keywordOnlyCount() int {
 	b := r.ensurePlan()
-	n := b.serving.len()
+	n := b.serving.Len()
 	for _, run := range b.runs {
 		if run.Serving && !run.ReplacesInterim {
 			n++

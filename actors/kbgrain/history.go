@@ -3,7 +3,6 @@ package kbgrain
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,19 +10,15 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const (
-	// ascendingSpan and descendingSpan are how far apart two events may be for one query to read both.
-	ascendingSpan  = 32
-	descendingSpan = 64
-	// maxRevisionReads limits the journal pages that are read for one page of revisions.
-	maxRevisionReads = 20
-)
+// maxRevisionReads limits the journal pages that are read for one page of revisions.
+const maxRevisionReads = 20
 
 // listDocumentEvents returns the history of one document. Its cost does not depend on the journal's length.
 func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
@@ -34,7 +29,7 @@ func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) 
 		return
 	}
 	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		stored, err := readEventsAscending(ctx, g.cfg.Store, g.ID(), d.History())
+		stored, err := kbread.ReadEventsAscending(ctx, g.cfg.Store, g.ID(), d.History())
 		if err != nil {
 			return nil, err
 		}
@@ -48,61 +43,6 @@ func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) 
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DocumentEvents{DocumentEvents: out}}, nil
 	})
-}
-
-// readEventsAscending reads the events at the given revisions, which are in ascending order.
-func readEventsAscending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
-	var out []journal.Event
-	for len(revisions) > 0 {
-		first := revisions[0]
-		near, _ := slices.BinarySearch(revisions, first+ascendingSpan)
-		span := int(revisions[near-1]-first) + 1
-		page, err := store.Events(ctx, id, first-1, span)
-		if err != nil {
-			return nil, err
-		}
-		if len(page) != span || page[0].Seq != first {
-			return nil, grain.ErrChanged // the knowledge base is being erased
-		}
-		for _, revision := range revisions[:near] {
-			out = append(out, page[revision-first])
-		}
-		revisions = revisions[near:]
-	}
-	return out, nil
-}
-
-// readEventsDescending reads the events at the given revisions, which are in descending order.
-func readEventsDescending(ctx context.Context, store journal.Store, id journal.Identity, seqs []int64) ([]journal.Event, error) {
-	out := make([]journal.Event, 0, len(seqs))
-	for i := 0; i < len(seqs); {
-		last := i
-		for last+1 < len(seqs) && seqs[i]-seqs[last+1] < descendingSpan {
-			last++
-		}
-		page, err := store.Events(ctx, id, seqs[last]-1, int(seqs[i]-seqs[last])+1)
-		if err != nil {
-			return nil, err
-		}
-		for ; i <= last; i++ {
-			at, ok := slices.BinarySearchFunc(page, seqs[i], func(e journal.Event, seq int64) int { return int(e.Seq - seq) })
-			if !ok {
-				return nil, grain.ErrChanged // the knowledge base is being erased
-			}
-			out = append(out, page[at])
-		}
-	}
-	return out, nil
-}
-
-// decodeAs decodes an event whose type is known from the state.
-func decodeAs[E kb.Event](e journal.Event) (E, error) {
-	decoded, err := kb.DecodeEvent(e.Type, e.Data)
-	out, ok := decoded.(E)
-	if err == nil && !ok {
-		err = fmt.Errorf("event %d is not a %T", e.Seq, out)
-	}
-	return out, err
 }
 
 func historyProto(k *kb.KB) *granaryv1.History {

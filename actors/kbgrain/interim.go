@@ -13,7 +13,7 @@ import (
 // resume plans the builds that an earlier activation left. Its wake-up row may exist for them alone, which the
 // loaded state does not show.
 func (r *rebuilder) resume() {
-	if b := r.ensurePlan(); b.serving.len()+b.interim.len() > 0 {
+	if b := r.ensurePlan(); b.serving.Len()+b.interim.Len() > 0 {
 		r.MarkWakeupUnknown()
 	}
 }
@@ -21,7 +21,7 @@ func (r *rebuilder) resume() {
 // interimCount counts the documents that wait for the serving model.
 func (r *rebuilder) interimCount() int {
 	b, model := r.ensurePlan(), r.cfg.Models.Of(r.kb)
-	n := b.interim.len()
+	n := b.interim.Len()
 	for id := range b.runs {
 		if model.IsInterim(r.kb.Document(id)) {
 			n++

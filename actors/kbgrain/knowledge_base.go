@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -76,7 +77,7 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 	if err := g.work.settings.checkConfig(config, kb.Config{}); err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.Create(NewUID(g.cfg.Format()), kb.Patch{DisplayName: r.GetDisplayName(), Description: r.GetDescription(),
+	events, err := g.kb.Create(ids.NewUID(g.cfg.Format()), kb.Patch{DisplayName: r.GetDisplayName(), Description: r.GetDescription(),
 		Config: config, Retention: wire.RetentionOf(r.GetRetention()), Labels: r.GetLabels(), Idle: r.GetExpireAfterIdle().AsDuration(),
 		KeepVersions: r.GetKeepVersions().AsDuration()})
 	for _, e := range events {

@@ -57,7 +57,7 @@ var operations = map[reflect.Type]*operation{
 
 	// Documents
 	key[nodev1.KnowledgeBaseCall_GetDocument]():       {kindRead, noUse, fromState((*kbGrain).getDocument)},
-	key[nodev1.KnowledgeBaseCall_ListDocuments]():     {kindRead, noUse, ifExists(listFiltered)},
+	key[nodev1.KnowledgeBaseCall_ListDocuments]():     {kindRead, noUse, ifExists(listDocuments)},
 	key[nodev1.KnowledgeBaseCall_ListChunks]():        {kindRead, countsAsUse, (*kbGrain).listChunks},
 	key[nodev1.KnowledgeBaseCall_GetText]():           {kindRead, countsAsUse, (*kbGrain).getText},
 	key[nodev1.KnowledgeBaseCall_FindSource]():        {kindRead, countsAsUse, fromState((*kbGrain).findSource)},

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality"
@@ -76,12 +77,12 @@ func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}
 	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		out := &granaryv1.ListFeedbackResponse{NextPageToken: next}
-		events, err := readEventsDescending(ctx, g.cfg.Store, g.ID(), page)
+		events, err := kbread.ReadEventsDescending(ctx, g.cfg.Store, g.ID(), page)
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range events {
-			f, err := decodeAs[*kb.FeedbackGiven](e)
+			f, err := kbread.DecodeAs[*kb.FeedbackGiven](e)
 			if err != nil {
 				return nil, err
 			}
@@ -141,13 +142,13 @@ func (g *kbGrain) suggestTestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall
 		}
 	}
 	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		events, err := readEventsDescending(ctx, g.cfg.Store, g.ID(), seqs)
+		events, err := kbread.ReadEventsDescending(ctx, g.cfg.Store, g.ID(), seqs)
 		if err != nil {
 			return nil, err
 		}
 		feedback := make([]kb.Feedback, len(events))
 		for i, e := range events {
-			given, err := decodeAs[*kb.FeedbackGiven](e)
+			given, err := kbread.DecodeAs[*kb.FeedbackGiven](e)
 			if err != nil {
 				return nil, err
 			}
@@ -211,11 +212,11 @@ func (g *kbGrain) getTestRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		events, err := readEventsDescending(ctx, g.cfg.Store, g.ID(), []int64{runs[at].Seq})
+		events, err := kbread.ReadEventsDescending(ctx, g.cfg.Store, g.ID(), []int64{runs[at].Seq})
 		if err != nil {
 			return nil, err
 		}
-		recorded, err := decodeAs[*kb.TestRunRecorded](events[0])
+		recorded, err := kbread.DecodeAs[*kb.TestRunRecorded](events[0])
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/sched"
@@ -32,9 +33,9 @@ type rebuilder struct {
 
 // buildPlan lists the documents that generations lack.
 type buildPlan struct {
-	serving    buildQueue                   // documents that only keyword search finds
-	interim    buildQueue                   // documents with vectors of the interim model
-	next       buildQueue                   // documents that the next generation lacks
+	serving    ingest.BuildQueue            // documents that only keyword search finds
+	interim    ingest.BuildQueue            // documents with vectors of the interim model
+	next       ingest.BuildQueue            // documents that the next generation lacks
 	runs       map[string]*ingest.Build     // by document id
 	rechunked  map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
 	retryAt    time.Time                    // when building continues after a failure
@@ -68,19 +69,19 @@ func (r *rebuilder) enqueue(id string, d *kb.Document) {
 	b.dequeue(id)
 	switch model := r.cfg.Models.Of(r.kb); {
 	case model.IsInterim(d):
-		b.interim.add(id)
+		b.interim.Add(id)
 	case d.HasStaleVectors(model.Name(), r.kb.Serving().Vectors):
-		b.serving.add(id)
+		b.serving.Add(id)
 	}
 	if r.kb.Building() != nil && d.Unbuilt() {
-		b.next.add(id)
+		b.next.Add(id)
 	}
 }
 
 func (b *buildPlan) dequeue(id string) {
-	b.serving.remove(id)
-	b.interim.remove(id)
-	b.next.remove(id)
+	b.serving.Remove(id)
+	b.interim.Remove(id)
+	b.next.Remove(id)
 }
 
 // replan rebuilds the queues after the set of generations has changed, and cancels obsolete builds.
@@ -101,7 +102,7 @@ func (r *rebuilder) replan() {
 			r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
 		}
 	}
-	b.serving, b.interim, b.next, b.retryAt, b.failures, b.waitReason = buildQueue{}, buildQueue{}, buildQueue{}, time.Time{}, 0, ""
+	b.serving, b.interim, b.next, b.retryAt, b.failures, b.waitReason = ingest.BuildQueue{}, ingest.BuildQueue{}, ingest.BuildQueue{}, time.Time{}, 0, ""
 	for d := range r.kb.All {
 		r.enqueue(d.ID, d)
 	}
@@ -146,13 +147,13 @@ func hasGenerationWork(k *kb.KB) bool {
 func (r *rebuilder) hasPendingWork() bool {
 	b, next := r.plan, r.kb.Building()
 	return hasGenerationWork(r.kb) || r.hasUncommittedInterim() ||
-		b != nil && (len(b.runs)+b.serving.len()+b.interim.len() > 0 || next != nil && !next.Paused && b.next.len() > 0)
+		b != nil && (len(b.runs)+b.serving.Len()+b.interim.Len() > 0 || next != nil && !next.Paused && b.next.Len() > 0)
 }
 
 // hasQueued reports whether advance may have something to do.
 func (r *rebuilder) hasQueued() bool {
 	b, next := r.ensurePlan(), r.kb.Building()
-	return b.serving.len()+b.interim.len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
+	return b.serving.Len()+b.interim.Len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
 }
 
 // advance begins, builds and promotes generations as far as possible. It returns how many documents wait for a permit.
@@ -171,7 +172,7 @@ func (r *rebuilder) startBuilds() (waiting int) {
 		r.tasks.wakeAt(b.retryAt)
 		return 0
 	case !r.cfg.Upgraded():
-		if b.serving.len() > 0 {
+		if b.serving.Len() > 0 {
 			r.tasks.wakeAt(now.Add(upgradePoll))
 		}
 		return 0
@@ -181,16 +182,16 @@ func (r *rebuilder) startBuilds() (waiting int) {
 		if queue == nil {
 			return 0
 		}
-		id, _ := queue.peek()
+		id, _ := queue.Peek()
 		ctx, cancel := context.WithCancel(r.tasks.context())
 		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.PendingReindex, r.settings.maxRuns(), cancel)
 		if permit == nil {
 			cancel()
-			return queue.len()
+			return queue.Len()
 		}
 		b.dequeue(id)
 		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue != &b.next,
-			ReplacesInterim: queue == &b.interim, NewAttempt: newAttemptID(r.scope()), Cancel: cancel}
+			ReplacesInterim: queue == &b.interim, NewAttempt: ids.NewAttempt(r.scope()), Cancel: cancel}
 		if !run.Serving {
 			run.Rechunked = b.rechunked[id]
 		}
@@ -200,14 +201,14 @@ func (r *rebuilder) startBuilds() (waiting int) {
 }
 
 // nextQueue returns the most urgent queue that a build can start from, or nil.
-func (r *rebuilder) nextQueue() (kb.Generation, *buildQueue) {
+func (r *rebuilder) nextQueue() (kb.Generation, *ingest.BuildQueue) {
 	b, serving, next := r.plan, r.kb.Serving(), r.kb.Building()
 	switch {
-	case b.serving.len() > 0 && r.mayBuild(serving):
+	case b.serving.Len() > 0 && r.mayBuild(serving):
 		return serving, &b.serving
-	case b.interim.len() > 0 && r.mayBuild(serving) && r.hasSpareCapacity(serving):
+	case b.interim.Len() > 0 && r.mayBuild(serving) && r.hasSpareCapacity(serving):
 		return serving, &b.interim
-	case next != nil && !next.Paused && b.next.len() > 0 && r.mayBuild(*next) && r.hasSpareCapacity(*next):
+	case next != nil && !next.Paused && b.next.Len() > 0 && r.mayBuild(*next) && r.hasSpareCapacity(*next):
 		return *next, &b.next
 	}
 	return serving, nil
@@ -354,7 +355,7 @@ func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
 	}
 	gen, state, remaining := r.kb.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()+r.interimCount()
 	if next := r.kb.Building(); next != nil {
-		remaining = b.next.len()
+		remaining = b.next.Len()
 		for id := range b.runs {
 			if r.kb.Document(id).Unbuilt() {
 				remaining++

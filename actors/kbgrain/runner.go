@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/sched"
@@ -34,7 +35,7 @@ type runner struct {
 	progress  *progressTracker
 	watchers  *watchers
 
-	queue       runQueue
+	queue       ingest.RunQueue
 	children    map[string]*child  // by document id
 	backoff     *supervise.Backoff // nil until a child crashes
 	counted     kb.Queue           // this knowledge base's share of the node's totals
@@ -50,8 +51,8 @@ type child struct {
 }
 
 func (r *runner) running() int    { return len(r.children) }
-func (r *runner) hasQueued() bool { return !r.queue.isEmpty() }
-func (r *runner) idle() bool      { return len(r.children) == 0 && r.queue.isEmpty() }
+func (r *runner) hasQueued() bool { return r.queue.Len() > 0 }
+func (r *runner) idle() bool      { return len(r.children) == 0 && r.queue.Len() == 0 }
 
 // countQueue updates this knowledge base's share of the node's queue totals.
 func (r *runner) countQueue() {
@@ -86,7 +87,7 @@ func (r *runner) resume() {
 
 func (r *runner) enqueue(id string) {
 	if n := r.kb.Document(id).PendingStage(); n != kb.PendingNone {
-		r.queue.add(id, n)
+		r.queue.Add(id, n)
 	}
 }
 
@@ -134,11 +135,11 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 	var postponed []string
 	defer func() {
 		for _, id := range postponed {
-			r.queue.add(id, n)
+			r.queue.Add(id, n)
 		}
 	}()
 	for {
-		id, ok := r.queue.peek(n)
+		id, ok := r.queue.Peek(n)
 		if !ok {
 			return 0
 		}
@@ -156,19 +157,19 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 		default:
 			c := &child{}
 			if c.permit = r.acquirePermit(id, c, n); c.permit == nil {
-				return len(r.queue.queues[n])
+				return r.queue.StageLen(n)
 			}
-			r.queue.pop(n)
+			r.queue.Pop(n)
 			r.start(ctx, d, c)
 			continue
 		}
-		r.queue.pop(n)
+		r.queue.Pop(n)
 	}
 }
 
 // start commits the start of a run before it spawns the child, so that a run which crashes the process is counted.
 func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
-	events, err := r.kb.Start(d.ID, newAttemptID(r.scope()))
+	events, err := r.kb.Start(d.ID, ids.NewAttempt(r.scope()))
 	if err != nil {
 		c.permit.Release()
 		return
@@ -243,7 +244,7 @@ func (r *runner) stopAll(ctx actor.Context) {
 // clear stops all runs and empties the queue.
 func (r *runner) clear(ctx actor.Context) {
 	r.stopAll(ctx)
-	r.queue = runQueue{}
+	r.queue = ingest.RunQueue{}
 }
 
 // interruptAll stops all runs and marks them, so that the next activation on this node does not count them as crashes.
@@ -276,43 +277,3 @@ func (r *runner) failCrashed(pid *actor.PID, reason any) {
 		}
 	}
 }
-
-// runQueue holds the documents that wait for a run, in one FIFO queue per stage that they need.
-type runQueue struct {
-	queues [kb.PendingVectors + 1][]string
-	stage  map[string]kb.PendingStage // the queue that a document is in; its entries in other queues are obsolete
-}
-
-// add appends a document to a queue, unless it is in that queue already.
-func (q *runQueue) add(id string, n kb.PendingStage) {
-	if q.stage[id] == n {
-		return
-	}
-	if q.stage == nil {
-		q.stage = make(map[string]kb.PendingStage)
-	}
-	q.stage[id] = n
-	q.queues[n] = append(q.queues[n], id)
-}
-
-// peek returns the first document of a queue.
-func (q *runQueue) peek(n kb.PendingStage) (id string, ok bool) {
-	for len(q.queues[n]) > 0 {
-		if id = q.queues[n][0]; q.stage[id] == n {
-			return id, true
-		}
-		q.queues[n] = q.queues[n][1:]
-	}
-	q.queues[n] = nil
-	return "", false
-}
-
-// pop removes the document that peek returned.
-func (q *runQueue) pop(n kb.PendingStage) {
-	delete(q.stage, q.queues[n][0])
-	q.queues[n] = q.queues[n][1:]
-}
-
-func (q *runQueue) len() int           { return len(q.stage) }
-func (q *runQueue) isEmpty() bool      { return len(q.stage) == 0 }
-func (q *runQueue) has(id string) bool { return q.stage[id] != kb.PendingNone }

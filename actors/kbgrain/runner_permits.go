@@ -57,7 +57,7 @@ func (r *runner) setDemand(demand sched.Demand) {
 
 // isWaitingForPermit reports whether a document is held up by the tenant's concurrency limit.
 func (r *runner) isWaitingForPermit(d *kb.Document) bool {
-	return r.wantsPermit && r.queue.has(d.ID) && !d.RetryAt.After(r.cfg.Now()) && r.cfg.Permits.HasLease(r.permitKey())
+	return r.wantsPermit && r.queue.Has(d.ID) && !d.RetryAt.After(r.cfg.Now()) && r.cfg.Permits.HasLease(r.permitKey())
 }
 
 // pauseWithoutPermit pauses a run that has lost its permit. It continues when it gets a new one.
@@ -77,7 +77,7 @@ func (r *runner) extraRequester() sched.Requester { return sched.Requester{KB: r
 // mayRunExtra reports whether a document qualifies for an extra run. One that was running during a crash does
 // not, so that the next crash is attributed to few documents.
 func (r *runner) mayRunExtra(id string) bool {
-	if r.queue.len() < longQueue || r.settings.limits().ConcurrentProcessing <= int64(r.settings.maxRuns()+extraRuns) {
+	if r.queue.Len() < longQueue || r.settings.limits().ConcurrentProcessing <= int64(r.settings.maxRuns()+extraRuns) {
 		return false
 	}
 	d := r.kb.Document(id)
@@ -88,7 +88,7 @@ func (r *runner) mayRunExtra(id string) bool {
 func (r *runner) setExtraDemand(all sched.Demand) {
 	var demand sched.Demand
 	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
-		if id, ok := r.queue.peek(n); ok && all[n] > 0 && r.mayRunExtra(id) {
+		if id, ok := r.queue.Peek(n); ok && all[n] > 0 && r.mayRunExtra(id) {
 			demand[n] = all[n]
 		}
 	}

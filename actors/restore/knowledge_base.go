@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/actors/kbgrain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -57,7 +57,7 @@ func (j *job) readKnowledgeBase(ctx context.Context, id string) (*kb.KB, error) 
 }
 
 func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string) error {
-	c := &copier{job: j, source: source, uid: kbgrain.NewUID(kb.FormatNewest), blobs: make(map[string]string),
+	c := &copier{job: j, source: source, uid: ids.NewUID(kb.FormatNewest), blobs: make(map[string]string),
 		from: journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: source.ID()}}
 	err := j.withReservation(ctx, id, func(ctx context.Context, r *nodev1.RestoreReservation) error {
 		c.fence = journal.Fence{Identity: journal.Identity{Kind: grain.KindKB, Tenant: j.tenant(), ID: id},

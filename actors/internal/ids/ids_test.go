@@ -1,4 +1,4 @@
-package kbgrain
+package ids
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 func TestA4_ShortKeysWaitForFormat3(t *testing.T) {
 	for format, attemptLen := range map[int]int{kb.FormatFirst: 36, kb.FormatSecond: 36, kb.FormatThird: 11} {
 		sc := journal.Scope{UID: NewUID(format)}
-		if attempt := newAttemptID(sc); sc.HasShortKeys() != (format == kb.FormatThird) || len(attempt) != attemptLen {
+		if attempt := NewAttempt(sc); sc.HasShortKeys() != (format == kb.FormatThird) || len(attempt) != attemptLen {
 			t.Errorf("format %d: uid %s, attempt %s", format, sc.UID, attempt)
 		}
 	}

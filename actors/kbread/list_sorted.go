@@ -1,4 +1,4 @@
-package kbgrain
+package kbread
 
 import (
 	"cmp"

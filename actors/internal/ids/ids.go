@@ -1,4 +1,5 @@
-package kbgrain
+// Package ids generates the identifiers under which a knowledge base stores its chunks and vectors.
+package ids
 
 import (
 	"crypto/rand"
@@ -19,8 +20,8 @@ func NewUID(format int) string {
 	return uuid.Must(uuid.NewV7()).String()
 }
 
-// newAttemptID returns an id that is unique within the scope. A short one has 66 random bits.
-func newAttemptID(sc journal.Scope) string {
+// NewAttempt returns an id that is unique within the scope. A short one has 66 random bits.
+func NewAttempt(sc journal.Scope) string {
 	if !sc.HasShortKeys() {
 		return uuid.NewString()
 	}

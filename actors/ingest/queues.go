@@ -1,0 +1,84 @@
+package ingest
+
+import "granary.dev/granary/internal/domain/kb"
+
+// BuildQueue holds the documents that wait for a build, in FIFO order.
+type BuildQueue struct {
+	order []string
+	in    map[string]struct{}
+}
+
+// Add appends a document, unless it is queued already.
+func (q *BuildQueue) Add(id string) {
+	if _, queued := q.in[id]; queued {
+		return
+	}
+	if q.in == nil {
+		q.in = make(map[string]struct{})
+	}
+	q.in[id] = struct{}{}
+	q.order = append(q.order, id)
+}
+
+// Remove takes a document out of the queue.
+func (q *BuildQueue) Remove(id string) { delete(q.in, id) }
+
+// Peek returns the first document without removing it.
+func (q *BuildQueue) Peek() (id string, ok bool) {
+	for len(q.order) > 0 {
+		if _, queued := q.in[q.order[0]]; queued {
+			return q.order[0], true
+		}
+		q.order = q.order[1:]
+	}
+	q.order = nil
+	return "", false
+}
+
+// Len returns the number of queued documents.
+func (q *BuildQueue) Len() int { return len(q.in) }
+
+// RunQueue holds the documents that wait for a run, in one FIFO queue per stage that they need.
+type RunQueue struct {
+	queues [kb.PendingVectors + 1][]string
+	stage  map[string]kb.PendingStage // the queue that a document is in; its entries in other queues are obsolete
+}
+
+// Add appends a document to a queue, unless it is in that queue already.
+func (q *RunQueue) Add(id string, n kb.PendingStage) {
+	if q.stage[id] == n {
+		return
+	}
+	if q.stage == nil {
+		q.stage = make(map[string]kb.PendingStage)
+	}
+	q.stage[id] = n
+	q.queues[n] = append(q.queues[n], id)
+}
+
+// Peek returns the first document of a queue.
+func (q *RunQueue) Peek(n kb.PendingStage) (id string, ok bool) {
+	for len(q.queues[n]) > 0 {
+		if id = q.queues[n][0]; q.stage[id] == n {
+			return id, true
+		}
+		q.queues[n] = q.queues[n][1:]
+	}
+	q.queues[n] = nil
+	return "", false
+}
+
+// Pop removes the document that Peek returned.
+func (q *RunQueue) Pop(n kb.PendingStage) {
+	delete(q.stage, q.queues[n][0])
+	q.queues[n] = q.queues[n][1:]
+}
+
+// Len returns the number of queued documents.
+func (q *RunQueue) Len() int { return len(q.stage) }
+
+// StageLen returns the length of one queue, including obsolete entries.
+func (q *RunQueue) StageLen(n kb.PendingStage) int { return len(q.queues[n]) }
+
+// Has reports whether a document is queued.
+func (q *RunQueue) Has(id string) bool { return q.stage[id] != kb.PendingNone }

@@ -1,0 +1,72 @@
+package kbread
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// ascendingSpan and descendingSpan are how far apart two events may be for one query to read both.
+const (
+	ascendingSpan  = 32
+	descendingSpan = 64
+)
+
+// ReadEventsAscending reads the events at the given revisions, which are in ascending order.
+func ReadEventsAscending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
+	var out []journal.Event
+	for len(revisions) > 0 {
+		first := revisions[0]
+		near, _ := slices.BinarySearch(revisions, first+ascendingSpan)
+		span := int(revisions[near-1]-first) + 1
+		page, err := store.Events(ctx, id, first-1, span)
+		if err != nil {
+			return nil, err
+		}
+		if len(page) != span || page[0].Seq != first {
+			return nil, grain.ErrChanged // the knowledge base is being erased
+		}
+		for _, revision := range revisions[:near] {
+			out = append(out, page[revision-first])
+		}
+		revisions = revisions[near:]
+	}
+	return out, nil
+}
+
+// ReadEventsDescending reads the events at the given revisions, which are in descending order.
+func ReadEventsDescending(ctx context.Context, store journal.Store, id journal.Identity, seqs []int64) ([]journal.Event, error) {
+	out := make([]journal.Event, 0, len(seqs))
+	for i := 0; i < len(seqs); {
+		last := i
+		for last+1 < len(seqs) && seqs[i]-seqs[last+1] < descendingSpan {
+			last++
+		}
+		page, err := store.Events(ctx, id, seqs[last]-1, int(seqs[i]-seqs[last])+1)
+		if err != nil {
+			return nil, err
+		}
+		for ; i <= last; i++ {
+			at, ok := slices.BinarySearchFunc(page, seqs[i], func(e journal.Event, seq int64) int { return int(e.Seq - seq) })
+			if !ok {
+				return nil, grain.ErrChanged // the knowledge base is being erased
+			}
+			out = append(out, page[at])
+		}
+	}
+	return out, nil
+}
+
+// DecodeAs decodes an event whose type is known from the state.
+func DecodeAs[E kb.Event](e journal.Event) (E, error) {
+	decoded, err := kb.DecodeEvent(e.Type, e.Data)
+	out, ok := decoded.(E)
+	if err == nil && !ok {
+		err = fmt.Errorf("event %d is not a %T", e.Seq, out)
+	}
+	return out, err
+}
