@@ -128,14 +128,15 @@ check_calm() {
 
 # SQLite is C turned into Go (modernc.org). Its memory is not of Go's heap, so the race
 # detector sees nothing there, at half the cost of all tests.
-# Of its packages only the translated C itself may go without the detector: others bring
-# copies of generic functions, such as those of sync.Map, which everybody then uses.
+# The same holds for its C library and allocator. The driver keeps the detector. Before you exempt a
+# package, check that it brings no copy of a generic function that the linker then uses for everybody:
+# `go tool nm -size` of a test binary must show no smaller function outside the package and its importers.
 # The ring that partitions are placed by is built by one goroutine, in a library without
 # generic functions: there the detector would take a tenth of the time of all tests of clusters.
 # Unsafe pointers are checked in our own code only. Each -gcflags replaces those of goenv.sh.
 race=(
 	CGO_ENABLED=1 go test -race '-gcflags=all=-dwarf=false -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false'
-	'-gcflags=modernc.org/sqlite/lib=-dwarf=false -race=false' '-gcflags=github.com/buraksezer/consistent=-dwarf=false -race=false'
+	-gcflags={modernc.org/{sqlite/lib,libc,memory},github.com/buraksezer/consistent}'=-dwarf=false -race=false'
 )
 # The detector's build for x86-64-v3 uses SIMD instructions, and links without a search of libgcc.
 if /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 (supported' >/dev/null; then
