@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/markdown"
@@ -131,18 +132,7 @@ func assembleText(rows []journal.Chunk, offset, limit int) string {
 			at = c.End
 		}
 	}
-	text := b.String()
-	if len(text) > limit {
-		text = text[:limit]
-	}
-	// Never end inside a character.
-	for len(text) > 0 && !utf8.ValidString(text[max(0, len(text)-utf8.UTFMax):]) && !utf8.RuneStart(text[len(text)-1]) {
-		text = text[:len(text)-1]
-	}
-	if r, size := utf8.DecodeLastRuneInString(text); r == utf8.RuneError && size == 1 {
-		text = text[:len(text)-1]
-	}
-	return text
+	return clip.Bytes(b.String(), limit)
 }
 
 // gapByte fills a gap so that it ends with an empty line.

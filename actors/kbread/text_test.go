@@ -1,0 +1,25 @@
+package kbread
+
+import (
+	"testing"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/domain/journal"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func TestTextRangeHasEveryCharacterThatFits(t *testing.T) {
+	for _, text := range []string{"plain text", "日本語の文章。", "हिन्दी पाठ।", "привет я", "über süß", "a😀é😀€"} {
+		rows := []journal.Chunk{{Text: text, End: len(text)}}
+		for limit := utf8.UTFMax; limit <= len(text)+1; limit++ {
+			want := text[:min(limit, len(text))]
+			for !utf8.ValidString(want) {
+				want = want[:len(want)-1]
+			}
+			got := CutText(rows, 1, "text/plain", &granaryv1.GetDocumentTextRequest{MaxBytes: int32(limit)})
+			if next := len(want) % len(text); got.GetText() != want || got.GetNextOffset() != int64(next) {
+				t.Errorf("%d bytes of %q: %q, next offset %d; want %q, %d", limit, text, got.GetText(), got.GetNextOffset(), want, next)
+			}
+		}
+	}
+}
