@@ -73,9 +73,6 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return
 	}
 	reply := func(out *granaryv1.GetDocumentTextResponse) *nodev1.KnowledgeBaseReply {
-		if kbread.WantsMarkdown(r) {
-			out.Format = r.GetFormat()
-		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Text{Text: out}}
 	}
 	v := readableVersion(m, d, r.GetVersion())
@@ -87,7 +84,7 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 	}
 	if live == nil || live.Chunks == 0 {
-		g.reply(c, reply(&granaryv1.GetDocumentTextResponse{Offset: r.GetOffset()}))
+		g.reply(c, reply(kbread.CutText(nil, 0, "", r)))
 		return
 	}
 	g.readAsync(c, func(ctx context.Context, scope journal.Scope) (*nodev1.KnowledgeBaseReply, error) {

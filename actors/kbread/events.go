@@ -18,10 +18,21 @@ const (
 
 // ReadEventsAscending reads the events at the given revisions, which are in ascending order.
 func ReadEventsAscending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
+	return readEvents(ctx, store, id, revisions, ascendingSpan)
+}
+
+// ReadEventsDescending reads the events at the given revisions, which are in descending order.
+func ReadEventsDescending(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64) ([]journal.Event, error) {
+	events, err := readEvents(ctx, store, id, slices.Sorted(slices.Values(revisions)), descendingSpan)
+	slices.Reverse(events)
+	return events, err
+}
+
+func readEvents(ctx context.Context, store journal.Store, id journal.Identity, revisions []int64, maxSpan int64) ([]journal.Event, error) {
 	var out []journal.Event
 	for len(revisions) > 0 {
 		first := revisions[0]
-		near, _ := slices.BinarySearch(revisions, first+ascendingSpan)
+		near, _ := slices.BinarySearch(revisions, first+maxSpan)
 		span := int(revisions[near-1]-first) + 1
 		page, err := store.Events(ctx, id, first-1, span)
 		if err != nil {
@@ -34,29 +45,6 @@ func ReadEventsAscending(ctx context.Context, store journal.Store, id journal.Id
 			out = append(out, page[revision-first])
 		}
 		revisions = revisions[near:]
-	}
-	return out, nil
-}
-
-// ReadEventsDescending reads the events at the given revisions, which are in descending order.
-func ReadEventsDescending(ctx context.Context, store journal.Store, id journal.Identity, seqs []int64) ([]journal.Event, error) {
-	out := make([]journal.Event, 0, len(seqs))
-	for i := 0; i < len(seqs); {
-		last := i
-		for last+1 < len(seqs) && seqs[i]-seqs[last+1] < descendingSpan {
-			last++
-		}
-		page, err := store.Events(ctx, id, seqs[last]-1, int(seqs[i]-seqs[last])+1)
-		if err != nil {
-			return nil, err
-		}
-		for ; i <= last; i++ {
-			at, ok := slices.BinarySearchFunc(page, seqs[i], func(e journal.Event, seq int64) int { return int(e.Seq - seq) })
-			if !ok {
-				return nil, grain.ErrChanged // the knowledge base is being erased
-			}
-			out = append(out, page[at])
-		}
 	}
 	return out, nil
 }

@@ -73,6 +73,10 @@ func ReadTextChunks(ctx context.Context, store journal.ChunkStore, scope journal
 // CutText cuts the requested range out of a document's chunks.
 func CutText(rows []journal.Chunk, version int64, mediaType string, r *granaryv1.GetDocumentTextRequest) *granaryv1.GetDocumentTextResponse {
 	out := &granaryv1.GetDocumentTextResponse{Offset: r.GetOffset(), Version: version}
+	asMarkdown := r.GetFormat() == granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
+	if asMarkdown {
+		out.Format = r.GetFormat()
+	}
 	if len(rows) > 0 {
 		out.TotalBytes = int64(rows[len(rows)-1].End)
 	}
@@ -80,7 +84,7 @@ func CutText(rows []journal.Chunk, version int64, mediaType string, r *granaryv1
 		return out
 	}
 	offset, limit := int(out.GetOffset()), textLimit(r)
-	if WantsMarkdown(r) {
+	if asMarkdown {
 		rows = wholeChunks(rows, offset, limit)
 		limit = rows[len(rows)-1].End - offset
 	}
@@ -91,15 +95,10 @@ func CutText(rows []journal.Chunk, version int64, mediaType string, r *granaryv1
 	if end := out.GetOffset() + int64(len(out.GetText())); end < out.GetTotalBytes() {
 		out.NextOffset = end
 	}
-	if WantsMarkdown(r) {
+	if asMarkdown {
 		out.Text = markdown.Render(markdown.Part{MediaType: mediaType, Text: out.GetText(), Offset: int(out.GetOffset()), Chunks: storeio.PipelineChunks(rows)})
 	}
 	return out
-}
-
-// WantsMarkdown reports whether the text is requested as Markdown.
-func WantsMarkdown(r *granaryv1.GetDocumentTextRequest) bool {
-	return r.GetFormat() == granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
 }
 
 // wholeChunks returns the chunks that end within limit bytes after offset, and at least one. The last of
