@@ -2,6 +2,7 @@ package actors_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -190,6 +191,42 @@ func TestACheckFindsAndRepairs_E3(t *testing.T) {
 		_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: &granaryv1.CheckKnowledgeBaseRequest{}}})
 		unavailable(t, "without the store", err, kb.ReasonUnavailable)
 	})
+}
+
+// E3, N1: a repair deletes the vectors of unused models, which must not include a model that came into use meanwhile.
+func TestRepairKeepsVectorsOfConcurrentReindex_E3(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"AttemptPoints", "DeletePoints"} {
+		t.Run(step, func(t *testing.T) {
+			bubble(t, setup{newModel: true, outside: true}, func(t *testing.T, w *world) {
+				c := w.created("notes")
+				c.mustAdd("doc", page("alpha", 3))
+				c.ready("doc")
+				c.mustAdd("doc", page("beta", 2)) // orphans the first version
+				c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
+
+				held := w.faults.hold(step, nil)
+				var repair sync.WaitGroup
+				repair.Go(func() {
+					if got := c.check(true); got.GetRemovedChunks() != 3 {
+						t.Errorf("repair: %v, want 3 removed chunks", got)
+					}
+				})
+				<-held.entered
+				if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+				held.release()
+				repair.Wait()
+
+				c.serves(model)
+				if got := c.check(false); got.GetChunks() != 4 || got.GetMissingChunks() != 0 {
+					t.Errorf("after the reindex: %v, want 2 chunks for each model", got)
+				}
+			})
+		})
+	}
 }
 
 func TestThereIsNothingToCheckOfEmbeddedVectors(t *testing.T) {

@@ -42,10 +42,11 @@ type collector struct {
 	waiting         []func() // erasures that wait until there is none
 	sweeping        bool     // leftovers are being listed, and no run may start
 	sweepingOrphans bool     // the external vector store is being scanned
+	repairs         int      // running repairs of the external vector store
 }
 
 func (c *collector) isSweeping() bool        { return c.sweeping }
-func (c *collector) isSweepingOrphans() bool { return c.sweepingOrphans }
+func (c *collector) isRemovingOrphans() bool { return c.sweepingOrphans || c.repairs > 0 }
 func (c *collector) hasSwept() bool          { return c.state.done }
 
 // hasGarbage reports whether there is garbage, including any that an export still holds.

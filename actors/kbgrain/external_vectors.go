@@ -95,7 +95,14 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		end = at.Add(-checkMargin)
 	}
 	k := &vectorcheck.Checker{Scan: g.newOrphanScan(), Chunks: g.cfg.Chunks, Repair: r.GetRepair(), Deadline: end, Result: out}
+	w := g.ensureWork()
+	if k.Repair {
+		w.collector.repairs++
+	}
 	finish := func(err error) {
+		if k.Repair {
+			w.collector.repairs--
+		}
 		if outage, ok := errors.AsType[*journal.VectorStoreError](err); ok {
 			err = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s", outage.Message).After(time.Second)
 		} else if err != nil {
@@ -107,13 +114,14 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		c.Reply(checkedReply(out), nil)
 	}
-	g.ensureWork().tasks.run(k.List, func(err error) {
+	w.tasks.run(k.List, func(err error) {
 		if err != nil {
 			finish(err)
 			return
 		}
-		k.Compare(g.work.index.Documents(), g.work.collector.referencedPoints())
-		g.ensureWork().tasks.run(k.Reconcile, finish)
+		k.Compare(w.index.Documents(), w.collector.referencedPoints())
+		k.Models = g.externalModels()
+		w.tasks.run(k.Reconcile, finish)
 	})
 }
 

@@ -222,7 +222,7 @@ func (r *rebuilder) mayBuild(gen kb.Generation) bool {
 		return false // this node lacks the model; see migrateModel
 	case r.collecting != "" && r.collecting == gen.Model:
 		return false // the model's old vectors are being deleted
-	case gen.Vectors != "" && r.collector.isSweepingOrphans():
+	case gen.Vectors != "" && r.collector.isRemovingOrphans():
 		return false // the scan would mistake the vectors of a new model for orphans
 	case gen.Chunking != nil && !r.collector.hasSwept():
 		r.collector.sweepOnce() // a later sweep would mistake the builds' attempts for leftovers

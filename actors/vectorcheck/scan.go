@@ -47,7 +47,8 @@ func (s *Scan) Exclude(keep map[string]bool) {
 	s.attempts = slices.DeleteFunc(s.attempts, func(a string) bool { return keep[a] })
 }
 
-// Remove deletes the vectors of the remaining attempts, and of all models that are not in use.
+// Remove deletes the vectors of the remaining attempts, and of all models that are not in use. No reindex may
+// begin to write between the last update of Models and the end of Remove.
 func (s *Scan) Remove(ctx context.Context) error {
 	if err := s.Vectors.DeletePoints(ctx, s.Scope, s.attempts); err != nil {
 		return err
