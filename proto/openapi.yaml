@@ -9538,7 +9538,7 @@ components:
           type: string
           format: int64
         maxBytes:
-          description: "Maximum number of bytes to return. Default: 64 KiB."
+          description: "Maximum number of bytes to return, unless the first character is longer. Default: 64 KiB."
           type: integer
           format: int32
           minimum: 0

@@ -131,7 +131,11 @@ func assembleText(rows []journal.Chunk, offset, limit int) string {
 			at = c.End
 		}
 	}
-	return clip.Bytes(b.String(), limit)
+	text, first := b.String(), 1
+	for first < len(text) && !utf8.RuneStart(text[first]) {
+		first++
+	}
+	return clip.Bytes(text, max(limit, first)) // at least one character, so that paging advances
 }
 
 // gapByte fills a gap so that it ends with an empty line.

@@ -3437,7 +3437,7 @@ type GetDocumentTextRequest struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Byte offset to start from.
 	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Maximum number of bytes to return. Default: 64 KiB.
+	// Maximum number of bytes to return, unless the first character is longer. Default: 64 KiB.
 	MaxBytes int32 `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// The version to read. Default: the latest. A replaced version stays available for a few minutes;
 	// after that the latest is returned, as the response's version shows.

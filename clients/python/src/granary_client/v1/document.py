@@ -616,7 +616,7 @@ class GetDocumentTextRequest(Message):
     name: str = ""
     # Byte offset to start from.
     offset: int = 0
-    # Maximum number of bytes to return. Default: 64 KiB.
+    # Maximum number of bytes to return, unless the first character is longer. Default: 64 KiB.
     max_bytes: int = 0
     # The version to read. Default: the latest. A replaced version stays available for a few minutes;
     # after that the latest is returned, as the response's version shows.

@@ -1743,7 +1743,7 @@ export type GetDocumentTextRequest = Message<"granary.v1.GetDocumentTextRequest"
   offset: bigint;
 
   /**
-   * Maximum number of bytes to return. Default: 64 KiB.
+   * Maximum number of bytes to return, unless the first character is longer. Default: 64 KiB.
    *
    * @generated from field: int32 max_bytes = 3;
    */
