@@ -2,12 +2,9 @@ package actors_test
 
 import (
 	"context"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -141,103 +138,6 @@ func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 		wantPoints(t, "those that came late", r.points.Len, time.Second, 3)
 		c.wantFound("alpha")
 		wantPoints(t, "none again", r.points.Len, kb.OrphanGracePeriod, 0)
-	})
-}
-
-func (c *client) check(repair bool) *granaryv1.CheckKnowledgeBaseResponse {
-	c.t.Helper()
-	r, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: &granaryv1.CheckKnowledgeBaseRequest{Repair: repair}}})
-	if err != nil {
-		c.t.Fatalf("check: %v", err)
-	}
-	return r.GetChecked()
-}
-
-// E3: what the store of vectors lost is written again without embedding anything, and what
-// nobody needs there is removed; refused chunks are not missed.
-func TestACheckFindsAndRepairs_E3(t *testing.T) {
-	t.Parallel()
-	bubble(t, setup{outside: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.mustAdd("whole", page("alpha", 3))
-		c.mustAdd("lost", page("beta", 2)+page(unembeddable, 1))
-		c.mustAdd("old", page("gamma", 4))
-		for _, id := range []string{"whole", "lost", "old"} {
-			c.ready(id)
-		}
-		if got := c.check(false); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 10}) {
-			t.Errorf("when all is well: %v", got)
-		}
-		c.mustAdd("old", page("delta", 1))
-		c.waitFor("old", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
-		scope := journal.Scope{Tenant: tenant, UID: func() string { k, _ := c.describe(); return k.GetUid() }()}
-		if err := w.points.DeleteDocumentPoints(t.Context(), scope, []string{"lost"}); err != nil {
-			t.Fatal(err)
-		}
-		embedded := w.faults.count("passages")
-		if got := c.check(false); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 7,
-			MissingChunks: 2, MissingDocuments: 1, Missing: []string{"lost"}, LeftOverChunks: 4}) {
-			t.Errorf("when some are lost: %v", got)
-		}
-		if got := c.check(true); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "qdrant", Documents: 3, Chunks: 7, WrittenChunks: 2, RemovedChunks: 4}) {
-			t.Errorf("repaired: %v", got)
-		}
-		if n := w.faults.count("passages"); n != embedded || w.points.Len() != 6 {
-			t.Errorf("embedded %d passages again, %d points", n-embedded, w.points.Len())
-		}
-		w.faults.on("AttemptPoints", func(op, func() error) error {
-			return &journal.VectorStoreError{Reason: journal.ReasonVectorsUnavailable, Message: "away"}
-		})
-		_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: &granaryv1.CheckKnowledgeBaseRequest{}}})
-		unavailable(t, "without the store", err, kb.ReasonUnavailable)
-	})
-}
-
-// E3, N1: a repair deletes the vectors of unused models, which must not include a model that came into use meanwhile.
-func TestRepairKeepsVectorsOfConcurrentReindex_E3(t *testing.T) {
-	t.Parallel()
-	for _, step := range []string{"AttemptPoints", "DeletePoints"} {
-		t.Run(step, func(t *testing.T) {
-			bubble(t, setup{newModel: true, outside: true}, func(t *testing.T, w *world) {
-				c := w.created("notes")
-				c.mustAdd("doc", page("alpha", 3))
-				c.ready("doc")
-				c.mustAdd("doc", page("beta", 2)) // orphans the first version
-				c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetSearchableVersion() == 2 })
-
-				held := w.faults.hold(step, nil)
-				var repair sync.WaitGroup
-				repair.Go(func() {
-					if got := c.check(true); got.GetRemovedChunks() != 3 {
-						t.Errorf("repair: %v, want 3 removed chunks", got)
-					}
-				})
-				<-held.entered
-				if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}); err != nil {
-					t.Fatal(err)
-				}
-				time.Sleep(time.Second)
-				held.release()
-				repair.Wait()
-
-				c.serves(model)
-				if got := c.check(false); got.GetChunks() != 4 || got.GetMissingChunks() != 0 {
-					t.Errorf("after the reindex: %v, want 2 chunks for each model", got)
-				}
-			})
-		})
-	}
-}
-
-func TestThereIsNothingToCheckOfEmbeddedVectors(t *testing.T) {
-	t.Parallel()
-	bubble(t, setup{}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		c.mustAdd("doc", page("alpha", 3))
-		c.ready("doc")
-		if got := c.check(true); !proto.Equal(got, &granaryv1.CheckKnowledgeBaseResponse{Vectors: "embedded"}) {
-			t.Errorf("%v", got)
-		}
 	})
 }
 

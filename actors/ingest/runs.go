@@ -26,6 +26,9 @@ func newRuns() *Runs {
 	return &Runs{active: make(map[*activeRun]struct{}), interrupted: make(map[string]struct{})}
 }
 
+// AnyAttempt registers a writer that may write external vectors of any committed attempt of its knowledge base.
+const AnyAttempt = "*"
+
 // Begin registers a writer for an attempt. Call end when it can no longer write. end is idempotent.
 func (r *Runs) Begin(s journal.Scope, attempt string) (end func()) {
 	l := &activeRun{scope: s, attempt: attempt, ended: make(chan struct{})}
@@ -68,12 +71,14 @@ func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 
 // MatchAttempts matches the runs of these attempts.
 func MatchAttempts(s journal.Scope, attempts []string) func(*activeRun) bool {
-	return func(l *activeRun) bool { return l.scope == s && slices.Contains(attempts, l.attempt) }
+	return func(l *activeRun) bool {
+		return l.scope == s && (l.attempt == AnyAttempt && len(attempts) > 0 || slices.Contains(attempts, l.attempt))
+	}
 }
 
-// MatchOtherAttempts matches the runs of a knowledge base except those of these attempts.
+// MatchOtherAttempts matches the runs of a knowledge base except those of these attempts and of [AnyAttempt].
 func MatchOtherAttempts(s journal.Scope, except map[string]bool) func(*activeRun) bool {
-	return func(l *activeRun) bool { return l.scope == s && !except[l.attempt] }
+	return func(l *activeRun) bool { return l.scope == s && l.attempt != AnyAttempt && !except[l.attempt] }
 }
 
 // MatchScope matches all runs of a knowledge base.

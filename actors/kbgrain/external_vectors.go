@@ -2,10 +2,12 @@ package kbgrain
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/vectorcheck"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -96,32 +98,42 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}
 	k := &vectorcheck.Checker{Scan: g.newOrphanScan(), Chunks: g.cfg.Chunks, Repair: r.GetRepair(), Deadline: end, Result: out}
 	w := g.ensureWork()
-	if k.Repair {
-		w.collector.repairs++
-	}
-	finish := func(err error) {
-		if k.Repair {
-			w.collector.repairs--
+	w.collector.runCheck(k, w.index.Documents, func(err error) {
+		switch outage, ok := errors.AsType[*journal.VectorStoreError](err); {
+		case !g.requireExists(c):
+		case ok:
+			c.Reply(nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s", outage.Message).After(time.Second))
+		case err != nil:
+			c.Reply(nil, grain.ReadError())
+		default:
+			c.Reply(checkedReply(out), nil)
 		}
-		if outage, ok := errors.AsType[*journal.VectorStoreError](err); ok {
-			err = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "%s", outage.Message).After(time.Second)
-		} else if err != nil {
-			err = grain.ReadError()
-		}
-		if err != nil {
-			c.Reply(nil, err)
+	})
+}
+
+// runCheck runs the steps of a check. Reindexing waits for a repair, which deletes the vectors of unused
+// models. Erasure waits too, because the repair would write erased vectors back.
+func (c *collector) runCheck(k *vectorcheck.Checker, documents func() []*kb.Document, done func(error)) {
+	c.tasks.run(k.List, func(err error) {
+		if err := cmp.Or(err, c.kb.Exists()); err != nil {
+			done(err)
 			return
 		}
-		c.Reply(checkedReply(out), nil)
-	}
-	w.tasks.run(k.List, func(err error) {
-		if err != nil {
-			finish(err)
+		k.Compare(documents(), c.referencedPoints())
+		if !k.Repair {
+			c.tasks.run(k.Reconcile, done)
 			return
 		}
-		k.Compare(w.index.Documents(), w.collector.referencedPoints())
-		k.Models = g.externalModels()
-		w.tasks.run(k.Reconcile, finish)
+		k.Models = c.externalModels()
+		c.repairs++
+		end := c.cfg.Pipeline.Runs.Begin(k.Scope, ingest.AnyAttempt)
+		c.tasks.run(func(ctx context.Context) error {
+			defer end()
+			return k.Reconcile(ctx)
+		}, func(err error) {
+			c.repairs--
+			done(err)
+		})
 	})
 }
 

@@ -53,5 +53,8 @@ func (s *Scan) Remove(ctx context.Context) error {
 	if err := s.Vectors.DeletePoints(ctx, s.Scope, s.attempts); err != nil {
 		return err
 	}
+	if err := s.VerifyFence(ctx, s.Fence); err != nil { // the next owner may use other models
+		return err
+	}
 	return s.Vectors.DeleteScopePoints(ctx, s.Scope, s.Models...)
 }
