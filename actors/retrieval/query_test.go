@@ -46,7 +46,8 @@ type fixture struct {
 	results *cache.Group
 	chunks  map[journal.ChunkRef]journal.Chunk
 
-	onRead   func() // runs once, while a search reads its texts
+	onRead   func()         // runs once, while a search reads its texts
+	space    pipeline.Space // of the vectors of put and Query
 	embedErr error
 	embeds   int
 	embedded string    // the last query that was embedded
@@ -74,7 +75,7 @@ func (f *fixture) put(id string, version int64, text string, vector []float32) {
 	f.chunks[journal.ChunkRef{Attempt: attempt}] = journal.Chunk{Text: text, End: len(text), Language: "en"}
 	segment, err := search.BuildSegment([]search.SegmentDoc{{ID: id, Version: version, Attempt: attempt, Language: "en",
 		Chunks:     []pipeline.Chunk{{Text: text, End: len(text), Language: "en"}},
-		Embeddings: []pipeline.Embedding{{Vectors: [][]float32{vector}}}}})
+		Embeddings: []pipeline.Embedding{{Space: f.space, Vectors: [][]float32{vector}}}}})
 	if err == nil {
 		err = f.engine.Apply(search.Batch{Revision: f.engine.View().Revision() + 1, Add: []*search.Segment{segment}})
 	}
@@ -153,7 +154,7 @@ func (*fixture) Passages(context.Context, []embed.Input) ([]pipeline.Embedding, 
 func (f *fixture) Query(_ context.Context, in embed.Input) ([]pipeline.QueryVector, error) {
 	f.embedded = in.Text
 	f.embeds++
-	return []pipeline.QueryVector{{Vector: baking}}, f.embedErr
+	return []pipeline.QueryVector{{Space: f.space, Vector: baking}}, f.embedErr
 }
 
 func (f *fixture) Take(context.Context, string, kb.Meter) (kb.TokenState, error) {

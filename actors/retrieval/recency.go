@@ -43,7 +43,8 @@ func (q *Query) addBooster(sq *search.Query) {
 		docs := make([]recency.Document, 0, len(best))
 		for id, score := range best {
 			if d := q.document(id); IsSearchable(d) {
-				docs = append(docs, recency.Document{ID: id, Name: d.Name, Title: d.Live.Title, Date: q.rankingDate(d), Score: score})
+				docs = append(docs, recency.Document{ID: id, Name: d.Name, Title: d.Live.Title, Date: q.rankingDate(d),
+					Score: score, Interim: q.model.IsInterim(d)})
 			}
 		}
 		return ranking.Factors(docs)

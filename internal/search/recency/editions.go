@@ -45,7 +45,7 @@ func containsPhrase(text, phrase string) bool {
 }
 
 // editionScore is the share of the best edition's score that another must reach. Below it, the document
-// has a similar name but other content.
+// has a similar name but other content. Only scores of the same embedding model are compared.
 const editionScore = 0.75
 
 // tieBreak separates the scores of editions that would be equal.
@@ -71,7 +71,8 @@ func orderEditions(docs []Document, factors map[string]float64) {
 		for _, stem := range stems {
 			byStem[stem] = at
 		}
-		if d.Score > 0 && (len(series[at]) == 0 || d.Score >= editionScore*series[at][0].Score) {
+		best := slices.IndexFunc(series[at], func(e Document) bool { return e.Interim == d.Interim })
+		if d.Score > 0 && (best < 0 || d.Score >= editionScore*series[at][best].Score) {
 			series[at] = append(series[at], d)
 		}
 	}

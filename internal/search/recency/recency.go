@@ -12,6 +12,7 @@ type Document struct {
 	ID, Name, Title string
 	Date            time.Time
 	Score           float64 // of its best chunk
+	Interim         bool    // it has interim vectors, whose scores are on another scale than the local model's
 }
 
 // Ranking says how dates affect one search. The zero value changes nothing.
