@@ -221,7 +221,10 @@ func (l *limited) check(all []*question) {
 	if calls.GetWindowStart().AsTime().After(l.began) {
 		limit += limitCalls * 3 / 2 // of the window before
 	}
-	if int64(l.served) > limit || calls.GetUsed() > calls.GetLimit() {
+	// While the owner is unreachable, each node admits up to 1/20 of the limit on credit. Credit that is charged
+	// after the last token was leased takes the usage above the limit.
+	debt, maxCredit := max(0, calls.GetUsed()-calls.GetLimit()), int64(len(l.cluster.members)*limitCalls/20)
+	if int64(l.served) > limit+debt || debt > maxCredit {
 		t.Errorf("%d calls were let in, the limit is %d: %v", l.served, limit, calls)
 	}
 	if l.refused == 0 || l.served < limitCalls/2 {

@@ -146,7 +146,7 @@ const (
 
 // B1, B4, E5: uploads, deletions, cancellations and imports go on while nodes are
 // killed, drained and frozen, the tenants' owners among them. At no moment a tenant has
-// more runs than its limit, nor more calls; a stranger's ids are answered like unknown
+// more runs than its limit, nor more calls than its limit and credit; a stranger's ids are answered like unknown
 // ones; and afterwards all places are free and no counter has drifted.
 func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
 	sideBySide(t)
