@@ -263,7 +263,7 @@ func (s *searchCall) run() bool {
 			c.Reply(nil, err)
 			return
 		}
-		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), QueryModels: q.Models(), SearchSurvey: survey,
+		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), QueryModels: q.Models(), SearchSurvey: survey, HitSignals: q.Signals(),
 			Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
 	}()
 	return false

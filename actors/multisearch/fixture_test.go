@@ -141,7 +141,7 @@ func (f *fixture) ask(ctx context.Context, id string, call *nodev1.KnowledgeBase
 	} else {
 		found, survey, err = q.Survey(ctx)
 	}
-	return &nodev1.KnowledgeBaseReply{SearchSurvey: survey, Result: &nodev1.KnowledgeBaseReply_Search{Search: found}}, err
+	return &nodev1.KnowledgeBaseReply{SearchSurvey: survey, HitSignals: q.Signals(), Result: &nodev1.KnowledgeBaseReply_Search{Search: found}}, err
 }
 
 func (f *fixture) try(req *v1.SearchRequest) (*v1.SearchResponse, error) {

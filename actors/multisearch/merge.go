@@ -5,16 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search/recency"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -27,7 +22,9 @@ func (r *run) respond(ctx context.Context) *granaryv1.SearchResponse {
 		out.Message = joinMessages(out.GetMessage(), "the reranking service is unavailable; hits are not reranked")
 	}
 	r.size = cmp.Or(r.size, int(out.GetApplied().GetConfig().GetRetrieval().GetTopN()))
-	out.Hits = hits[:min(r.size, len(hits))]
+	for _, h := range hits[:min(r.size, len(hits))] {
+		out.Hits = append(out.Hits, h.Hit)
+	}
 	out.Doubtful = out.GetDoubtful() && len(hits) > 0
 	if len(r.corrections) > 0 {
 		out.Corrections, out.CorrectedQuery = r.corrections, r.request.GetQuery()
@@ -92,67 +89,6 @@ func (r *run) outcomes() (out []*granaryv1.SearchedKnowledgeBase) {
 		out = append(out, o)
 	}
 	return out
-}
-
-// mergeHits weights the members' hits and sorts them by score. A hit that was demoted for diversity stays
-// behind those that precede it in its own list.
-func (r *run) mergeHits() (hits []*granaryv1.Hit) {
-	rank := make(map[*granaryv1.Hit]float64)
-	for _, m := range r.active() {
-		lowest := math.Inf(1)
-		for _, h := range m.reply.GetSearch().GetHits() {
-			if m.weight != 1 && h.GetParts() != nil {
-				h.Score, h.Parts.Weight = h.GetScore()*m.weight, &m.weight
-			}
-			lowest = min(lowest, h.GetScore())
-			hits, rank[h] = append(hits, h), lowest
-		}
-	}
-	slices.SortStableFunc(hits, func(a, b *granaryv1.Hit) int { return cmp.Compare(rank[b], rank[a]) })
-	return hits
-}
-
-// rerank orders the hits by the reranker's scores, times their weights and recency. If the reranker fails,
-// they are unchanged.
-func (r *run) rerank(ctx context.Context, hits []*granaryv1.Hit) error {
-	start := time.Now()
-	depth, share := retrieval.RerankBlend(r.Reranker, r.size)
-	texts := make([]string, min(depth, len(hits)))
-	for i := range texts {
-		texts[i] = cmp.Or(strings.TrimSpace(strings.Join(append(slices.Clone(hits[i].GetHeadings()), hits[i].GetText()), "\n")), "-")
-	}
-	scores, err := r.Reranker.Scores(ctx, r.request.GetQuery(), texts)
-	if r.recordStep("rerank", start, fmt.Sprintf("%d chunks", len(texts))); err != nil {
-		return err
-	}
-	for i, h := range hits {
-		if h.Score *= 1 - share; i < len(scores) {
-			h.Score += share * scores[i] * cmp.Or(h.GetParts().GetWeight(), 1) * cmp.Or(h.GetParts().GetRecency(), 1)
-		}
-	}
-	if r.applied.GetConfig().GetRetrieval().GetPreferLatest() && recency.AsksForLatest(r.request.GetQuery()) {
-		orderEditions(hits)
-	}
-	slices.SortStableFunc(hits, func(a, b *granaryv1.Hit) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
-	return nil
-}
-
-// orderEditions restores the order of editions, which a reranker does not know.
-func orderEditions(hits []*granaryv1.Hit) {
-	var docs []recency.Document
-	for _, h := range hits {
-		at := slices.IndexFunc(docs, func(d recency.Document) bool { return d.ID == h.GetDocument() })
-		if at < 0 {
-			at, docs = len(docs), append(docs, recency.Document{ID: h.GetDocument(), Name: h.GetDisplayName(), Title: h.GetTitle(), Date: h.GetDocumentTime().AsTime()})
-		}
-		docs[at].Score = max(docs[at].Score, h.GetScore())
-	}
-	factors := recency.Ranking{Latest: true}.Factors(docs)
-	for _, h := range hits {
-		if factor, ok := factors[h.GetDocument()]; ok && h.GetParts() != nil {
-			h.Score, h.Parts.Recency = h.GetScore()*factor, new(factor*cmp.Or(h.GetParts().GetRecency(), 1))
-		}
-	}
 }
 
 // mergePlans returns the first member's plan, with the counts and the steps of all.

@@ -34,6 +34,7 @@ type member struct {
 	part        *nodev1.SearchPart
 
 	reply   *nodev1.KnowledgeBaseReply // of the last stage
+	hits    []*hit                     // of the reply, once they are merged
 	err     error
 	skipped bool // it lacks a quoted phrase that another one has
 }

@@ -69,6 +69,7 @@ type Query struct {
 	rerankFailed bool
 	partial      bool // some texts could not be read
 	steps        []*granaryv1.ExplainStep
+	signals      []*nodev1.HitSignals
 	began        time.Time
 	stats        SearchStats
 	span         tracing.Span
@@ -134,6 +135,7 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, err
 	}
 
+	q.signals = q.collectSignals(&res, hits)
 	out := q.buildResponse(res, hits)
 	if q.request.GetExplain() {
 		out.Explain = q.explain(res)

@@ -62,6 +62,9 @@ func (r *Result) Diversify(hits []Hit, diversity float64) {
 	diversify(r, diversity, len(hits), hits, func(h Hit) (string, uint32, float64) { return h.DocumentID, h.chunk, h.Score })
 }
 
+// Similarity returns how similar two hits of this result are, 0..1. They must be of one document.
+func (r *Result) Similarity(a, b *Hit) float64 { return r.similarity(a.chunk, b.chunk) }
+
 // similarity returns how similar two chunks of one document are, 0..1.
 func (r *Result) similarity(a, b uint32) float64 {
 	s := r.view.segmentOf(a)

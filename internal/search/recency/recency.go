@@ -42,12 +42,17 @@ func (r Ranking) Factors(docs []Document) map[string]float64 {
 		return factors
 	}
 	for _, d := range docs {
-		age := float64(max(0, Day(r.Now)-Day(d.Date)))
-		decay := max(minFactor, 1-r.Weight+r.Weight*math.Exp2(-age/float64(r.HalfLifeDays)))
+		decay := r.Decay(d.Date)
 		if edition, ok := factors[d.ID]; ok {
 			decay *= edition
 		}
 		factors[d.ID] = decay
 	}
 	return factors
+}
+
+// Decay returns the factor of the recency boost for a document of that date.
+func (r Ranking) Decay(date time.Time) float64 {
+	age := float64(max(0, Day(r.Now)-Day(date)))
+	return max(minFactor, 1-r.Weight+r.Weight*math.Exp2(-age/float64(r.HalfLifeDays)))
 }

@@ -1,0 +1,112 @@
+package multisearch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/search/recency"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// hit is a member's hit in the merged ranking.
+type hit struct {
+	*granaryv1.Hit
+	signals *nodev1.HitSignals // nil: the search has no stages
+	rank    float64            // the score, demoted for diversity
+}
+
+func sortByRank(hits []*hit) {
+	slices.SortStableFunc(hits, func(a, b *hit) int { return cmp.Compare(b.rank, a.rank) })
+}
+
+// mergeHits weights the members' hits and ranks them. The hits of each member keep their order.
+func (r *run) mergeHits() (hits []*hit) {
+	for _, m := range r.active() {
+		m.weighHits()
+		m.diversify()
+		for i := 1; i < len(m.hits); i++ {
+			m.hits[i].rank = min(m.hits[i].rank, m.hits[i-1].rank)
+		}
+		hits = append(hits, m.hits...)
+	}
+	sortByRank(hits)
+	return hits
+}
+
+func (m *member) weighHits() {
+	signals := m.reply.GetHitSignals()
+	for i, h := range m.reply.GetSearch().GetHits() {
+		if m.weight != 1 && h.GetParts() != nil {
+			h.Score, h.Parts.Weight = h.GetScore()*m.weight, &m.weight
+		}
+		if m.hits = append(m.hits, &hit{Hit: h}); i < len(signals) {
+			m.hits[i].signals = signals[i]
+		}
+	}
+}
+
+// diversify sets the ranks. Like the index, it demotes a hit for each better one of its document that it resembles.
+func (m *member) diversify() {
+	diversity := m.config().GetRetrieval().GetDiversity()
+	byScore := slices.SortedStableFunc(slices.Values(m.hits), func(a, b *hit) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
+	for i, h := range byScore {
+		h.rank = h.GetScore()
+		for _, better := range byScore[:i] {
+			if better.GetDocument() == h.GetDocument() {
+				h.rank *= 1 - diversity*float64(h.signals.GetSimilarities()[better.GetChunk()])
+			}
+		}
+	}
+}
+
+// rerank ranks the hits by the reranker's scores times their weights, and applies dates and diversity again.
+// If the reranker fails, the hits are unchanged.
+func (r *run) rerank(ctx context.Context, hits []*hit) error {
+	start := time.Now()
+	depth, share := retrieval.RerankBlend(r.Reranker, r.size)
+	texts := make([]string, min(depth, len(hits)))
+	for i := range texts {
+		texts[i] = cmp.Or(strings.TrimSpace(strings.Join(append(slices.Clone(hits[i].GetHeadings()), hits[i].GetText()), "\n")), "-")
+	}
+	scores, err := r.Reranker.Scores(ctx, r.request.GetQuery(), texts)
+	if r.recordStep("rerank", start, fmt.Sprintf("%d chunks", len(texts))); err != nil {
+		return err
+	}
+	for i, h := range hits {
+		if h.Score *= (1 - share) / cmp.Or(h.GetParts().GetRecency(), 1); i < len(scores) {
+			h.Score += share * scores[i] * cmp.Or(h.GetParts().GetWeight(), 1)
+		}
+	}
+	for _, m := range r.active() {
+		m.applyDates(r.request.GetQuery())
+		m.diversify()
+	}
+	sortByRank(hits)
+	return nil
+}
+
+// applyDates applies the order of editions and the recency boost to scores that have neither.
+func (m *member) applyDates(query string) {
+	docs := make(map[string]recency.Document)
+	for _, h := range m.hits {
+		id := h.GetDocument()
+		docs[id] = recency.Document{ID: id, Name: h.GetDisplayName(), Title: h.GetTitle(), Score: max(docs[id].Score, h.GetScore()),
+			Date: h.signals.GetDate().AsTime(), Interim: h.signals.GetInterim()}
+	}
+	latest := m.config().GetRetrieval().GetPreferLatest() && recency.AsksForLatest(query)
+	editions := recency.Ranking{Latest: latest}.Factors(slices.Collect(maps.Values(docs)))
+	for _, h := range m.hits {
+		h.Parts.Recency = nil
+		if edition, decay := editions[h.GetDocument()], h.signals.GetDecay(); edition > 0 || decay > 0 {
+			factor := cmp.Or(edition, 1) * cmp.Or(decay, 1)
+			h.Score, h.Parts.Recency = h.GetScore()*factor, &factor
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package retrieval
+
+import (
+	"slices"
+
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/search"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Signals returns the ranking signals of the hits of [Query.Run], if the search covers several knowledge bases.
+func (q *Query) Signals() []*nodev1.HitSignals { return q.signals }
+
+// collectSignals returns the signals of hits, which are those of the result whose documents still exist.
+func (q *Query) collectSignals(res *search.Result, hits []*granaryv1.Hit) (out []*nodev1.HitSignals) {
+	if q.part.GetCorpus() == nil {
+		return nil
+	}
+	ranking := q.dateRanking()
+	for _, hit := range hits {
+		at := slices.IndexFunc(res.Hits, func(h search.Hit) bool {
+			return h.Ordinal == int(hit.GetChunk()) && wire.DocumentName(q.kbID, h.DocumentID) == hit.GetDocument()
+		})
+		s := &nodev1.HitSignals{}
+		if q.config.Diversity > 0 {
+			s.Similarities = compareWithinDocument(res, &res.Hits[at])
+		}
+		if d := q.document(res.Hits[at].DocumentID); ranking.Applies() && IsSearchable(d) {
+			date := q.rankingDate(d)
+			if s.Date, s.Interim = wire.Timestamp(date), q.model.IsInterim(d); ranking.Weight > 0 {
+				s.Decay = ranking.Decay(date)
+			}
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// compareWithinDocument returns a hit's similarity to the other hits of its document, by chunk.
+func compareWithinDocument(res *search.Result, h *search.Hit) map[int32]float32 {
+	out := make(map[int32]float32)
+	for i := range res.Hits {
+		if other := &res.Hits[i]; other != h && other.DocumentID == h.DocumentID {
+			out[int32(other.Ordinal)] = float32(res.Similarity(h, other))
+		}
+	}
+	return out
+}
