@@ -102,6 +102,37 @@ func TestRepairKeepsVectorsOfConcurrentReindex_E3(t *testing.T) {
 	}
 }
 
+// E3, N1: generations share the chunks of a document, and the vector store deletes them for all models at once.
+func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{newModel: true, outside: true}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		var attempt journal.Attempt
+		c.mustAdd("doc", page("alpha", 3))
+		c.ready("doc")
+		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model}); err != nil {
+			t.Fatal(err)
+		}
+		c.serves(model)
+		k, _ := c.describe()
+		attempt.Scope, attempt.Document = journal.Scope{Tenant: tenant, UID: k.GetUid()}, "doc"
+		counts, _ := w.points.AttemptPoints(t.Context(), attempt.Scope, model)
+		for attempt.ID = range counts {
+			if err := w.points.PutPoints(t.Context(), attempt, model, []journal.Point{{Ordinal: 3, Vectors: [][]float32{{1}}}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := w.points.Len(); n != 7 {
+			t.Fatalf("%d points, want 3 for each model and a surplus one", n)
+		}
+
+		c.check(true)
+		if got := c.check(false); got.GetMissingChunks() != 0 || w.points.Len() != 6 {
+			t.Errorf("after the repair: %v with %d points, want 3 for each model", got, w.points.Len())
+		}
+	})
+}
+
 func TestThereIsNothingToCheckOfEmbeddedVectors(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {

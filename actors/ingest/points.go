@@ -31,6 +31,8 @@ type PointWriter struct {
 	Attempt journal.Attempt
 	Model   string
 	shared  bool // another generation uses the attempt too, so its points must not be deleted
+
+	Cleared bool // Write has deleted the attempt's points of all models
 }
 
 // Write writes the points and verifies their count. If the count is wrong, it writes them once more.
@@ -48,10 +50,11 @@ func (w *PointWriter) Write(ctx context.Context, points []journal.Point) error {
 		if retried {
 			return &journal.VectorStoreError{Reason: journal.ReasonVectorsRejected, Message: "The vector store's point count does not match what was written."}
 		}
-		if w.shared {
+		if n < len(points) {
 			continue
 		}
 		// An earlier run of the attempt may have had more chunks.
+		w.Cleared = true
 		if err := w.Store.DeletePoints(ctx, w.Attempt.Scope, []string{w.Attempt.ID}); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package vectorcheck
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"granary.dev/granary/actors/ingest"
@@ -32,13 +33,15 @@ type incompleteVersion struct {
 	*kb.Live
 }
 
+// externalVersions returns a document's contents whose vectors are in the vector store.
+func externalVersions(d *kb.Document) []*kb.Live {
+	return slices.DeleteFunc([]*kb.Live{d.Live, d.Next, d.Former}, func(l *kb.Live) bool { return l == nil || !l.Embedded || l.Vectors == "" })
+}
+
 // Compare finds the incomplete versions and the orphans.
 func (k *Checker) Compare(docs []*kb.Document, needed map[string]bool) {
 	for _, d := range docs {
-		for _, l := range []*kb.Live{d.Live, d.Next, d.Former} {
-			if l == nil || !l.Embedded || l.Vectors == "" {
-				continue
-			}
+		for _, l := range externalVersions(d) {
 			k.Result.Documents++
 			k.Result.Chunks += int64(l.Chunks)
 			if k.points[l.Model][l.Attempt] != l.Chunks {
@@ -59,7 +62,9 @@ func (k *Checker) Compare(docs []*kb.Document, needed map[string]bool) {
 // Reconcile verifies the incomplete versions. In a repair it also rewrites them and removes the orphans.
 func (k *Checker) Reconcile(ctx context.Context) error {
 	for _, s := range k.incomplete {
-		if err := k.verify(ctx, s); err != nil {
+		if !time.Now().Before(k.Deadline) { // out of time: report it unverified
+			k.reportMissing(s, max(0, s.Chunks-k.points[s.Model][s.Attempt]))
+		} else if err := k.verify(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -72,10 +77,6 @@ func (k *Checker) Reconcile(ctx context.Context) error {
 }
 
 func (k *Checker) verify(ctx context.Context, s incompleteVersion) error {
-	if !time.Now().Before(k.Deadline) { // out of time: report it unverified
-		k.reportMissing(s, max(0, s.Chunks-k.points[s.Model][s.Attempt]))
-		return nil
-	}
 	a := journal.Attempt{Scope: k.Scope, Document: s.doc.ID, Version: s.Version, ID: s.Attempt}
 	embeddings, err := storeio.ReadAttemptEmbeddings(ctx, k.Chunks, k.Scope, s.Attempt, s.Model)
 	if err != nil {
@@ -95,6 +96,22 @@ func (k *Checker) verify(ctx context.Context, s incompleteVersion) error {
 		return err
 	}
 	k.Result.WrittenChunks += int64(max(1, len(points)-n))
+	if w.Cleared {
+		return k.restoreOtherModels(ctx, s)
+	}
+	return nil
+}
+
+// restoreOtherModels rewrites the points of the generations that share an attempt which was cleared.
+func (k *Checker) restoreOtherModels(ctx context.Context, s incompleteVersion) error {
+	for _, l := range externalVersions(s.doc) {
+		if l.Attempt != s.Attempt || l.Model == s.Model {
+			continue
+		}
+		if err := k.verify(ctx, incompleteVersion{s.doc, l}); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
