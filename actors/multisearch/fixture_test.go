@@ -35,6 +35,7 @@ type fixture struct {
 	chunks          map[journal.ChunkRef]journal.Chunk
 	searcher        *retrieval.Searcher
 	upgraded        bool
+	language        string // of the documents that are added
 
 	embeds, reranks atomic.Int32
 }
@@ -46,7 +47,7 @@ type base struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, bases: make(map[string]*base), chunks: make(map[journal.ChunkRef]journal.Chunk), upgraded: true}
+	f := &fixture{t: t, bases: make(map[string]*base), chunks: make(map[journal.ChunkRef]journal.Chunk), upgraded: true, language: "en"}
 	f.searcher = retrieval.NewSearcher(retrieval.Config{Chunks: f, Models: &models.Set{Default: &models.Model{Embedder: f}},
 		Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return today }})
 	return f
@@ -102,10 +103,10 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 		f.t.Cleanup(b.engine.Close)
 	}
 	revision := b.engine.View().Revision() + 1
-	doc := search.SegmentDoc{ID: name, Version: 1, Attempt: id + name, Language: "en"}
+	doc := search.SegmentDoc{ID: name, Version: 1, Attempt: id + name, Language: f.language}
 	for i, text := range texts {
-		f.chunks[journal.ChunkRef{Attempt: doc.Attempt, Ordinal: i}] = journal.Chunk{Ordinal: i, Text: text, End: len(text), Language: "en"}
-		doc.Chunks = append(doc.Chunks, pipeline.Chunk{Ordinal: i, Text: text, End: len(text), Language: "en"})
+		f.chunks[journal.ChunkRef{Attempt: doc.Attempt, Ordinal: i}] = journal.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language}
+		doc.Chunks = append(doc.Chunks, pipeline.Chunk{Ordinal: i, Text: text, End: len(text), Language: f.language})
 		doc.Embeddings = append(doc.Embeddings, pipeline.Embedding{Vectors: [][]float32{vectorOf(text)}})
 	}
 	d := &kb.Document{ID: name, Name: name, Created: today, CreatedSeq: int64(revision), Shown: int64(revision),

@@ -35,11 +35,11 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 		return nil, err
 	}
 	out := &nodev1.SearchSurvey{UnknownWords: q.corrected.Unknown}
-	q.corrected = search.Corrected{}
+	q.corrected = search.Corrected{Selection: q.corrected.Selection}
 	q.detectLanguage()
-	c := q.view().Count(q.indexQuery(nil, nil))
+	c, err := q.view().Count(ctx, q.indexQuery(nil, nil))
 	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies}
-	return out, nil
+	return out, err
 }
 
 // probe reports the best keyword scores, and the query's embeddings if they are asked for.

@@ -14,14 +14,17 @@ type Corpus struct {
 	BestScores  []float64        // BM25 of the best documents, highest first; they decide the keyword weight
 }
 
-// Count returns the view's statistics for the words of q, without BestScores.
-func (v *View) Count(q Query) Corpus {
+// Count returns the view's statistics for the words of q, without BestScores. The only error is ctx's.
+func (v *View) Count(ctx context.Context, q Query) (Corpus, error) {
 	r := searchRun{view: v, query: q}
+	if err := r.selectChunks(ctx); err != nil { // query expansion uses only the words of allowed chunks
+		return Corpus{}, err
+	}
 	out := Corpus{Chunks: int64(v.population()), Length: v.total, Frequencies: make(map[string]int64)}
 	for _, t := range r.expand(r.analyze()) {
 		out.Frequencies[t.word] = int64(t.df)
 	}
-	return out
+	return out, nil
 }
 
 // BestScores returns the view's [Corpus.BestScores] for q, and whether no chunk has its quoted phrases.

@@ -1,0 +1,33 @@
+package multisearch_test
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func TestQueryExpansionScoresAsInOneKnowledgeBase_L5(t *testing.T) {
+	f := newFixture(t)
+	for i, d := range []struct{ language, text string }{
+		{"en", "our SLAs cover two SSDs"}, {"en", "the API needs 16GB since FY2022"}, {"en", "paid time off needs approval"},
+		{"de", "die Kündigungsfrist beträgt drei Monate"}, {"de", "der Antrag auf Urlaub"}, {"hi", "मेज़ पर किताबें हैं"},
+	} {
+		f.language = d.language
+		f.add("all", fmt.Sprint("d", i), d.text)
+		f.add(fmt.Sprint("part", i%2), fmt.Sprint("d", i), d.text)
+	}
+	for _, query := range []string{"sla", "ssds", "apis", "16 GB", "2022", "pto", "Frist", "Urlaubsantrag", "किताब", "aproval"} {
+		search := func(ids ...string) *v1.SearchResponse {
+			req := request(query, ids...)
+			req.Retrieval = &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), Synonyms: new("pto, paid time off")}
+			return f.search(req)
+		}
+		want, got := search("all"), search("part0", "part1")
+		if len(want.GetHits()) == 0 || !slices.EqualFunc(want.GetHits(), got.GetHits(), func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 }) {
+			t.Errorf("%q finds %v, and in one knowledge base %v", query, got.GetHits(), want.GetHits())
+		}
+	}
+}
