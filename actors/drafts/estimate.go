@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/domain/kb"
@@ -114,7 +115,7 @@ func (r *Reader) summarize(draft string, s *kb.DraftSource) (*kb.DraftSource, *c
 	if x.parsed == nil {
 		return x.source, nil, nil
 	}
-	_, err = r.split(r.ctx, x.source, x.parsed, opt)
+	_, err = grain.Guard(r.cfg.Logger, "draft", func() (any, error) { return r.split(r.ctx, x.source, x.parsed, opt) })
 	return x.source, r.cachedSummary(x.source, opt), err
 }
 

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"log/slog"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -329,17 +328,6 @@ func (m *Manager) WithCaller(caller context.Context) (context.Context, func()) {
 		stop()
 		cancel()
 	}
-}
-
-// Recover runs work and converts a panic into an error, so that only one call fails.
-func (m *Manager) Recover(work func() (*nodev1.KnowledgeBaseReply, error)) (r *nodev1.KnowledgeBaseReply, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			m.cfg.Logger.Error("draft operation panicked", "reason", p, "stack", string(debug.Stack()))
-			r, err = nil, grain.InternalError()
-		}
-	}()
-	return work()
 }
 
 // ReplyFor converts the result of a draft operation into the reply to the caller.

@@ -7,7 +7,6 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"time"
 
@@ -109,17 +108,14 @@ func (r *Reader) startReading(draft string, s *kb.DraftSource) *reading {
 	x := &reading{done: make(chan struct{})}
 	r.readings[key] = x
 	r.started.Go(func() {
-		defer func() {
-			if p := recover(); p != nil {
-				r.cfg.Logger.Error("reading a draft source panicked", "reason", p, "stack", string(debug.Stack()))
-				x.err = grain.InternalError()
-			}
-			r.mu.Lock()
-			delete(r.readings, key)
-			r.mu.Unlock()
-			close(x.done)
-		}()
-		x.source, x.parsed, x.err = r.read(draft, s)
+		x.source, x.err = grain.Guard(r.cfg.Logger, "draft", func() (source *kb.DraftSource, err error) {
+			source, x.parsed, err = r.read(draft, s)
+			return source, err
+		})
+		r.mu.Lock()
+		delete(r.readings, key)
+		r.mu.Unlock()
+		close(x.done)
 	})
 	return x
 }

@@ -98,14 +98,10 @@ func browse(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, read func(*re
 			t := retrieval.Target{KB: g.ID().ID, Access: g.searchAccess(m.GetHeader()), Revision: g.Committed()}
 			g.work.index.Select(&t)
 			b, pin := retrieval.NewBrowser(t), g.work.index.Pin()
-			go func() {
+			go g.replyWith(c, func() (*nodev1.KnowledgeBaseReply, error) {
 				defer pin.Release()
-				if reply, err := read(b); err != nil {
-					c.Reply(nil, err)
-				} else {
-					c.Reply(reply, nil)
-				}
-			}()
+				return read(b)
+			})
 		}))
 	}
 	if g.ensureWork().expiring > 0 || g.storingUse {

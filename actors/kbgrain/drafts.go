@@ -57,7 +57,7 @@ func (s *draftSessions) run(c grain.Call, task draftTask, cleanup func()) {
 		defer ended()
 		ctx, cancel := d.WithCaller(c.Context())
 		defer cancel()
-		r, err := d.Recover(func() (*nodev1.KnowledgeBaseReply, error) { return task(ctx, d) })
+		r, err := grain.Guard(s.cfg.Logger, "draft", func() (*nodev1.KnowledgeBaseReply, error) { return task(ctx, d) })
 		if r, err = d.ReplyFor(c, r, err); r != nil {
 			r.Revision = revision
 		}

@@ -235,20 +235,28 @@ func (b *base) readAsync(c grain.Call, read func(context.Context, journal.Scope)
 	scope := b.scope()
 	revision := b.Head()
 	b.AfterCommitted(grain.OrReply(c, func() {
-		go func() {
+		go b.replyWith(c, func() (*nodev1.KnowledgeBaseReply, error) {
 			r, err := read(c.Context(), scope)
 			switch {
 			case c.Context().Err() != nil:
-				c.Reply(nil, c.Context().Err())
+				return nil, c.Context().Err()
 			case errors.Is(err, grain.ErrChanged):
-				c.Reply(nil, grain.ChangedError())
+				return nil, grain.ChangedError()
 			case err != nil:
 				b.cfg.Logger.Warn("failed to read from the store", "grain", b.ID().String(), "error", err)
-				c.Reply(nil, grain.ReadError())
-			default:
-				r.Revision = revision
-				c.Reply(r, nil)
+				return nil, grain.ReadError()
 			}
-		}()
+			r.Revision = revision
+			return r, nil
+		})
 	}))
+}
+
+// replyWith replies with the result of a read that runs off the mailbox. A panic fails only this call.
+func (b *base) replyWith(c grain.Call, read func() (*nodev1.KnowledgeBaseReply, error)) {
+	if r, err := grain.Guard(b.cfg.Logger, "read", read); err != nil {
+		c.Reply(nil, err)
+	} else {
+		c.Reply(r, nil)
+	}
 }

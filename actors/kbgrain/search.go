@@ -247,25 +247,11 @@ func (s *searchCall) selectOverlay() bool {
 // run hands the search to package retrieval, on a goroutine of its own.
 func (s *searchCall) run() bool {
 	c, q, pin := s.call, s.g.cfg.Searcher.NewQuery(s.request, s.target), s.g.work.index.Pin()
-	surveys := s.request.Part.GetStage() != nodev1.SearchStage_SEARCH_STAGE_UNSPECIFIED
-	go func() {
+	go s.g.replyWith(c, func() (*nodev1.KnowledgeBaseReply, error) {
 		defer pin.Release()
 		grain.GrowStack(0)
-		var reply *granaryv1.SearchResponse
-		var survey *nodev1.SearchSurvey
-		var err error
-		if surveys {
-			reply, survey, err = q.Survey(c.Context())
-		} else {
-			reply, err = q.Run(c.Context())
-		}
-		if err != nil {
-			c.Reply(nil, err)
-			return
-		}
-		c.Reply(&nodev1.KnowledgeBaseReply{Revision: reply.GetRevision(), QueryModels: q.Models(), SearchSurvey: survey, HitSignals: q.Signals(),
-			Result: &nodev1.KnowledgeBaseReply_Search{Search: reply}}, nil)
-	}()
+		return q.Reply(c.Context())
+	})
 	return false
 }
 

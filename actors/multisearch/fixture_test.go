@@ -135,14 +135,7 @@ func (f *fixture) ask(ctx context.Context, id string, call *nodev1.KnowledgeBase
 	request.Embeddings, request.Part = call.GetQueryEmbeddings(), call.GetSearchPart()
 	q := f.searcher.NewQuery(request, retrieval.Target{KB: id, Index: b.index, Engine: b.engine, Revision: int64(b.engine.View().Revision()),
 		Config: kb.Resolve(kb.BuiltIn("test"), kb.Config{}, b.settings, request.Override)})
-	var found *v1.SearchResponse
-	var survey *nodev1.SearchSurvey
-	if request.Part.GetStage() == nodev1.SearchStage_SEARCH_STAGE_UNSPECIFIED {
-		found, err = q.Run(ctx)
-	} else {
-		found, survey, err = q.Survey(ctx)
-	}
-	return &nodev1.KnowledgeBaseReply{SearchSurvey: survey, HitSignals: q.Signals(), Result: &nodev1.KnowledgeBaseReply_Search{Search: found}}, err
+	return q.Reply(ctx)
 }
 
 func (f *fixture) try(req *v1.SearchRequest) (*v1.SearchResponse, error) {

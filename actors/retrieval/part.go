@@ -15,8 +15,24 @@ import (
 
 // A search may be one knowledge base's part of a larger one, which package multisearch coordinates.
 
-// Survey answers a stage that precedes the search, instead of [Query.Run]. The response has no hits.
-func (q *Query) Survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.SearchSurvey, error) {
+// Reply runs the search, or the stage of it that the request names, and returns the knowledge base's reply.
+func (q *Query) Reply(ctx context.Context) (out *nodev1.KnowledgeBaseReply, err error) {
+	var found *granaryv1.SearchResponse
+	var survey *nodev1.SearchSurvey
+	if q.part.GetStage() == nodev1.SearchStage_SEARCH_STAGE_UNSPECIFIED {
+		found, err = q.Run(ctx)
+	} else {
+		found, survey, err = q.survey(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &nodev1.KnowledgeBaseReply{Revision: found.GetRevision(), QueryModels: q.Models(), SearchSurvey: survey, HitSignals: q.signals,
+		Result: &nodev1.KnowledgeBaseReply_Search{Search: found}}, nil
+}
+
+// survey answers a stage that precedes the search, instead of [Query.Run]. The response has no hits.
+func (q *Query) survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.SearchSurvey, error) {
 	if err := q.acquireSlot(ctx); err != nil {
 		return nil, nil, err
 	}

@@ -82,7 +82,7 @@ type Target struct {
 }
 
 // NewQuery binds a request to a target. Call it on the knowledge base's mailbox, and then call
-// [Query.Run] or [Query.Survey] exactly once, on any goroutine.
+// [Query.Run] or [Query.Reply] exactly once, on any goroutine.
 func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, embeddings: r.Embeddings, stale: t.Stale, retention: t.Retention,
 		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,

@@ -9,10 +9,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Signals returns the ranking signals of the hits of [Query.Run], if the search covers several knowledge bases.
-func (q *Query) Signals() []*nodev1.HitSignals { return q.signals }
-
 // collectSignals returns the signals of hits, which are those of the result whose documents still exist.
+// Only a search in several knowledge bases needs them.
 func (q *Query) collectSignals(res *search.Result, hits []*granaryv1.Hit) (out []*nodev1.HitSignals) {
 	if q.part.GetCorpus() == nil {
 		return nil

@@ -107,15 +107,19 @@ func (r *crawl) pagesToSync(list *site.Listing) []site.Page {
 	return pages
 }
 
-// forEachPage visits pages concurrently. It stops early if the website is unreachable or the run is
-// canceled.
+// forEachPage visits pages concurrently. It stops early if the website is unreachable, a visit panics
+// or the run is canceled.
 func (r *crawl) forEachPage(pages []site.Page, visit func(site.Page)) {
 	work := make(chan site.Page)
 	var workers sync.WaitGroup
 	for range site.PerHost {
 		workers.Go(func() {
 			for p := range work {
-				visit(p)
+				if r.guard(func() error { visit(p); return nil }) != nil {
+					r.mu.Lock()
+					r.unreachable = crashedError()
+					r.mu.Unlock()
+				}
 			}
 		})
 	}

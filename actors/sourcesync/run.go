@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -115,7 +114,7 @@ func (r *Run) Start() {
 		defer ended()
 		if err := r.guard(r.run); err != nil {
 			r.gone, r.checkpoint = nil, nil
-			r.result.Error = &kb.DocumentError{Reason: kb.ReasonCrashed, Stage: "list", Message: "the sync failed unexpectedly; see the server log"}
+			r.result.Error = crashedError()
 		}
 		if r.ctx.Err() == nil {
 			r.tell(&Result{Run: r, Gone: r.gone, Checkpoint: r.checkpoint, SiteResult: r.result})
@@ -133,14 +132,13 @@ func (r *Run) run() error {
 }
 
 // guard turns a panic into an error, because connectors parse what other servers send.
-func (r *Run) guard(f func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			r.cfg.Logger.Error("connector panicked", "connector", r.Site.ID, "reason", p, "stack", string(debug.Stack()))
-			err = grain.InternalError()
-		}
-	}()
-	return f()
+func (r *Run) guard(f func() error) error {
+	_, err := grain.Guard(r.cfg.Logger, "sync of "+r.Site.ID, func() (any, error) { return nil, f() })
+	return err
+}
+
+func crashedError() *kb.DocumentError {
+	return &kb.DocumentError{Reason: kb.ReasonCrashed, Stage: "list", Message: "the sync failed unexpectedly; see the server log"}
 }
 
 // Progress returns how many items the run has listed, and how many of them it has processed.

@@ -65,19 +65,22 @@ type candidate struct {
 	vectorRank int
 }
 
+// execute runs the search with a pooled accumulator. After a panic that may hold stray scores, and is not reused.
 func (r *searchRun) execute(ctx context.Context) error {
+	sums := r.view.shared.accumulator(r.view.chunks)
+	r.found = sums.found
+	err := r.runSteps(ctx, sums)
+	clear(r.found) // they point into segments
+	sums.found = r.found[:0]
+	r.view.shared.release(sums)
+	return err
+}
+
+func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
 	v, plan := r.view, &r.result.Plan
 	r.result.Revision, r.result.view, r.result.scale = v.revision, v, r.query.Local.Scale
 	plan.Kernel = kernel()
 	plan.Segments = len(v.segs)
-	sums := v.shared.accumulator(v.chunks)
-	r.found = sums.found
-	defer func() {
-		clear(r.found) // they point into segments
-		sums.found = r.found[:0]
-		v.shared.release(sums)
-	}()
-
 	clock := time.Now()
 	step := func(d *time.Duration) {
 		now := time.Now()

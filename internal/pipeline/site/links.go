@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"maps"
 	"mime"
 	"net/http"
@@ -110,7 +111,12 @@ type pageLinks struct {
 	err     error
 }
 
-func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) pageLinks {
+func (c *Crawler) linksOf(ctx context.Context, l *Listing, p Page) (found pageLinks) {
+	defer func() { // it parses another server's page, on a goroutine of its own
+		if reason := recover(); reason != nil {
+			found.err = fmt.Errorf("site: panic while reading links: %v", reason)
+		}
+	}()
 	body := &limitedBuffer{limit: maxScanned}
 	meta, err := c.Fetch(ctx, l, p, fetch.Validators{}, body)
 	if errors.Is(err, errFull) {
