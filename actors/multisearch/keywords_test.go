@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -29,5 +30,33 @@ func TestQueryExpansionScoresAsInOneKnowledgeBase_L5(t *testing.T) {
 		if len(want.GetHits()) == 0 || !slices.EqualFunc(want.GetHits(), got.GetHits(), func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 }) {
 			t.Errorf("%q finds %v, and in one knowledge base %v", query, got.GetHits(), want.GetHits())
 		}
+	}
+}
+
+func TestTheOnlyDocumentWithTheExactWordIsFirst_N4_L5(t *testing.T) {
+	f := newFixture(t)
+	for id, text := range map[string]string{"exact": "the accounts are linked once a week by the nightly job", "stem": "urgent links links link"} {
+		f.add(id, id, text)
+		f.add("all", id, text)
+	}
+	f.add("second", "second", "these pages are also linked to each other in many different ways")
+	for range 2 {
+		for ids, want := range map[string]string{"all": "exact", "stem exact": "exact", "all second": "stem"} {
+			req := request("linked", strings.Fields(ids)...)
+			req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
+			if got := names(f.search(req)); !strings.HasPrefix(got, want) {
+				t.Errorf("in %q, reranker %v: found %s, want %s first", ids, f.searcher.Reranker != nil, got, want)
+			}
+		}
+		f.searcher.Reranker = f
+	}
+}
+
+func TestTheClosestCorrectionOfAnyKnowledgeBaseWins_L5(t *testing.T) {
+	f := newFixture(t)
+	f.add("a", "disks", "mount the generator")
+	f.add("b", "index", "the generation at that moment")
+	if got := f.search(request("Geeration moent", "a", "b")).GetCorrectedQuery(); got != "Generation moment" {
+		t.Errorf("corrected to %q", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/recency"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -30,11 +31,14 @@ func sortByRank(hits []*hit) {
 func (r *run) mergeHits() (hits []*hit) {
 	for _, m := range r.active() {
 		m.weighHits()
+		hits = append(hits, m.hits...)
+	}
+	promoteSoleMatch(hits)
+	for _, m := range r.active() {
 		m.diversify()
 		for i := 1; i < len(m.hits); i++ {
 			m.hits[i].rank = min(m.hits[i].rank, m.hits[i-1].rank)
 		}
-		hits = append(hits, m.hits...)
 	}
 	sortByRank(hits)
 	return hits
@@ -52,12 +56,36 @@ func (m *member) weighHits() {
 	}
 }
 
+// promoteSoleMatch puts the only document with the exact word of a one-word query above those of all
+// members. Weights and dates apply on top of that.
+func promoteSoleMatch(hits []*hit) {
+	at := slices.IndexFunc(hits, func(h *hit) bool { return h.signals.GetSoleMatch() })
+	if at < 0 {
+		return
+	}
+	factor := func(h *hit) float64 {
+		return cmp.Or(h.GetParts().GetWeight(), 1) * cmp.Or(h.GetParts().GetRecency(), 1)
+	}
+	sole, rival := hits[at], 0.0
+	for _, h := range hits {
+		if h.GetDocument() != sole.GetDocument() {
+			rival = max(rival, h.GetScore()/factor(h))
+		}
+	}
+	sole.Score = factor(sole) * search.Overtake(sole.GetScore()/factor(sole), rival)
+	copy(hits[1:], hits[:at]) // it also wins a tie, because scores are capped at 1
+	hits[0] = sole
+}
+
 // diversify sets the ranks. Like the index, it demotes a hit for each better one of its document that it resembles.
 func (m *member) diversify() {
 	diversity := m.config().GetRetrieval().GetDiversity()
 	byScore := slices.SortedStableFunc(slices.Values(m.hits), func(a, b *hit) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
 	for i, h := range byScore {
 		h.rank = h.GetScore()
+		for _, similarity := range h.signals.GetSeenSimilarities() {
+			h.rank *= 1 - diversity*float64(similarity)
+		}
 		for _, better := range byScore[:i] {
 			if better.GetDocument() == h.GetDocument() {
 				h.rank *= 1 - diversity*float64(h.signals.GetSimilarities()[better.GetChunk()])
@@ -83,7 +111,9 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 		if h.Score *= (1 - share) / cmp.Or(h.GetParts().GetRecency(), 1); i < len(scores) {
 			h.Score += share * scores[i] * cmp.Or(h.GetParts().GetWeight(), 1)
 		}
+		h.Parts.Recency = nil
 	}
+	promoteSoleMatch(hits)
 	for _, m := range r.active() {
 		m.applyDates(r.request.GetQuery())
 		m.diversify()
@@ -103,7 +133,6 @@ func (m *member) applyDates(query string) {
 	latest := m.config().GetRetrieval().GetPreferLatest() && recency.AsksForLatest(query)
 	editions := recency.Ranking{Latest: latest}.Factors(slices.Collect(maps.Values(docs)))
 	for _, h := range m.hits {
-		h.Parts.Recency = nil
 		if edition, decay := editions[h.GetDocument()], h.signals.GetDecay(); edition > 0 || decay > 0 {
 			factor := cmp.Or(edition, 1) * cmp.Or(decay, 1)
 			h.Score, h.Parts.Recency = h.GetScore()*factor, &factor

@@ -99,3 +99,17 @@ func TestNearDuplicatesDoNotCrowdOutOtherKnowledgeBases_L5(t *testing.T) {
 		f.searcher.Reranker = f
 	}
 }
+
+func TestNearDuplicatesOfEarlierPagesAreDemoted_L5(t *testing.T) {
+	f := newFixture(t)
+	f.add("logs", "log", slices.Repeat([]string{"valve seal"}, 5)...)
+	f.add("handbook", "guide", "replace the valve seal")
+	req := request("valve seal", "logs", "handbook")
+	req.PageSize = 1
+	for _, want := range []string{"log", "guide", "log"} {
+		page := f.search(req)
+		if req.PageToken = page.GetNextPageToken(); names(page) != want {
+			t.Errorf("the page has %s, want %s", names(page), want)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func (r *run) correctTypos() bool {
 			}
 		}
 		if len(proposals) == len(members) {
-			replacements[word] = mostFrequent(proposals)
+			replacements[word] = search.BestCorrection(word, proposals)
 		}
 	}
 	r.request.Retrieval.TypoTolerance = new(false)
@@ -92,19 +92,6 @@ func (r *run) correctTypos() bool {
 	}
 	r.request.Query = cmp.Or(corrected.Text, r.request.GetQuery())
 	return len(r.corrections) > 0
-}
-
-// mostFrequent returns the most frequent word that is not empty.
-func mostFrequent(words []string) (best string) {
-	counts := make(map[string]int)
-	for _, w := range words {
-		if w != "" {
-			if counts[w]++; counts[w] > counts[best] {
-				best = w
-			}
-		}
-	}
-	return best
 }
 
 // language returns the query's language according to the member that knows most of its words.
@@ -128,6 +115,7 @@ func (r *run) sumStatistics() *nodev1.CorpusStatistics {
 		c := m.survey().GetCorpus()
 		sum.Chunks += c.GetChunks()
 		sum.Length += c.GetLength()
+		sum.ExactDocuments += c.GetExactDocuments()
 		for word, n := range c.GetFrequencies() {
 			sum.Frequencies[word] += n
 		}

@@ -54,7 +54,8 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	q.corrected = search.Corrected{Selection: q.corrected.Selection}
 	q.detectLanguage()
 	c, err := q.view().Count(ctx, q.indexQuery(nil, nil))
-	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies}
+	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies,
+		ExactDocuments: int32(c.ExactDocuments)}
 	return out, err
 }
 
@@ -97,7 +98,8 @@ func (q *Query) encodedEmbeddings(ctx context.Context) (out []*nodev1.QueryEmbed
 // addPart adds the shared statistics and the limits of a later page to an index query.
 func (q *Query) addPart(sq *search.Query) {
 	if c := q.part.GetCorpus(); c != nil {
-		sq.Corpus = &search.Corpus{Chunks: c.GetChunks(), Length: c.GetLength(), Frequencies: c.GetFrequencies(), BestScores: c.GetBestScores()}
+		sq.Corpus = &search.Corpus{Chunks: c.GetChunks(), Length: c.GetLength(), Frequencies: c.GetFrequencies(), BestScores: c.GetBestScores(),
+			ExactDocuments: int(c.GetExactDocuments())}
 	}
 	sq.TopN += len(q.part.GetSeen())
 	if revision := q.part.GetRevision(); revision != 0 && revision < q.revision && q.overlay == nil {
@@ -129,9 +131,11 @@ func (q *Query) dropSeen(hits []search.Hit) []search.Hit {
 		seen[key] = true
 		perDocument[key>>ordinalBits]++
 	}
+	q.seen = nil
 	hits = slices.DeleteFunc(hits, func(h search.Hit) bool {
 		key := HitKey(wire.DocumentName(q.kbID, h.DocumentID), h.Ordinal)
 		if seen[key] {
+			q.seen = append(q.seen, h)
 			return true
 		}
 		perDocument[key>>ordinalBits]++

@@ -69,6 +69,7 @@ type Query struct {
 	rerankFailed bool
 	partial      bool // some texts could not be read
 	steps        []*granaryv1.ExplainStep
+	seen         []search.Hit // that earlier pages have returned
 	signals      []*nodev1.HitSignals
 	began        time.Time
 	stats        SearchStats

@@ -81,6 +81,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 			found[i].Score += weight * scores[i]
 		}
 	}
+	promoteSoleMatch(found)
 	reboost(found, boost)
 	first := found[0]
 	slices.SortStableFunc(found, func(a, b search.Hit) int { return cmp.Compare(b.Score, a.Score) })
@@ -88,4 +89,19 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 	q.searcher.rerankCounters.add(q.scope, q.kbID, changed, time.Since(start))
 	res.Diversify(found, q.config.Diversity)
 	return found[:best], nil
+}
+
+// promoteSoleMatch puts the only document with the exact word of a one-word query back on top.
+func promoteSoleMatch(hits []search.Hit) {
+	at := slices.IndexFunc(hits, func(h search.Hit) bool { return h.SoleMatch })
+	if at < 0 {
+		return
+	}
+	rival := 0.0
+	for _, h := range hits {
+		if h.DocumentID != hits[at].DocumentID {
+			rival = max(rival, h.Score)
+		}
+	}
+	hits[at].Score = search.Overtake(hits[at].Score, rival)
 }

@@ -20,9 +20,9 @@ func (q *Query) collectSignals(res *search.Result, hits []*granaryv1.Hit) (out [
 		at := slices.IndexFunc(res.Hits, func(h search.Hit) bool {
 			return h.Ordinal == int(hit.GetChunk()) && wire.DocumentName(q.kbID, h.DocumentID) == hit.GetDocument()
 		})
-		s := &nodev1.HitSignals{}
+		s := &nodev1.HitSignals{SoleMatch: res.Hits[at].SoleMatch}
 		if q.config.Diversity > 0 {
-			s.Similarities = compareWithinDocument(res, &res.Hits[at])
+			q.addSimilarities(s, res, &res.Hits[at])
 		}
 		if d := q.document(res.Hits[at].DocumentID); ranking.Applies() && IsSearchable(d) {
 			date := q.rankingDate(d)
@@ -35,13 +35,17 @@ func (q *Query) collectSignals(res *search.Result, hits []*granaryv1.Hit) (out [
 	return out
 }
 
-// compareWithinDocument returns a hit's similarity to the other hits of its document, by chunk.
-func compareWithinDocument(res *search.Result, h *search.Hit) map[int32]float32 {
-	out := make(map[int32]float32)
+// addSimilarities compares a hit with the other hits of its document.
+func (q *Query) addSimilarities(s *nodev1.HitSignals, res *search.Result, h *search.Hit) {
+	s.Similarities = make(map[int32]float32)
 	for i := range res.Hits {
 		if other := &res.Hits[i]; other != h && other.DocumentID == h.DocumentID {
-			out[int32(other.Ordinal)] = float32(res.Similarity(h, other))
+			s.Similarities[int32(other.Ordinal)] = float32(res.Similarity(h, other))
 		}
 	}
-	return out
+	for i := range q.seen {
+		if other := &q.seen[i]; other.DocumentID == h.DocumentID && other.Score >= h.Score {
+			s.SeenSimilarities = append(s.SeenSimilarities, float32(res.Similarity(h, other)))
+		}
+	}
 }

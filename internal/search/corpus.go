@@ -12,6 +12,8 @@ type Corpus struct {
 	Length      uint64           // of all chunks, in terms
 	Frequencies map[string]int64 // chunks that match each query word
 	BestScores  []float64        // BM25 of the best documents, highest first; they decide the keyword weight
+
+	ExactDocuments int // with the exact word of a one-word query; a view counts up to two
 }
 
 // Count returns the view's statistics for the words of q, without BestScores. The only error is ctx's.
@@ -21,9 +23,13 @@ func (v *View) Count(ctx context.Context, q Query) (Corpus, error) {
 		return Corpus{}, err
 	}
 	out := Corpus{Chunks: int64(v.population()), Length: v.total, Frequencies: make(map[string]int64)}
-	for _, t := range r.expand(r.analyze()) {
+	terms := r.expand(r.analyze())
+	for _, t := range terms {
 		out.Frequencies[t.word] = int64(t.df)
 	}
+	r.terms, _ = weighTerms(terms)
+	r.findSoleMatch()
+	out.ExactDocuments = r.sole.documents
 	return out, nil
 }
 

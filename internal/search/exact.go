@@ -38,9 +38,20 @@ func (r *searchRun) singleWord() *wordTerm {
 
 // addSoleMatch adds a chunk of the only visible document with the query's only word to the keyword candidates.
 func (r *searchRun) addSoleMatch(words []scoredChunk) []scoredChunk {
+	if c := r.query.Corpus; c != nil && c.ExactDocuments > 1 {
+		return words
+	}
+	if r.findSoleMatch(); r.sole.documents != 1 {
+		return words
+	}
+	return r.withCandidate(words, r.sole.chunk)
+}
+
+// findSoleMatch sets r.sole.
+func (r *searchRun) findSoleMatch() {
 	t := r.singleWord()
 	if t == nil {
-		return words
+		return
 	}
 	term := t.word
 	if t.stem && !t.whole && len(term) >= minSpellingBytes {
@@ -63,10 +74,6 @@ func (r *searchRun) addSoleMatch(words []scoredChunk) []scoredChunk {
 			r.sole.add(r.view, s.base+chunk)
 		}
 	}
-	if r.sole.documents != 1 {
-		return words
-	}
-	return r.withCandidate(words, r.sole.chunk)
 }
 
 // promoteSoleMatch moves the best chunk of the only document with the query's word to the top.
@@ -86,6 +93,7 @@ func (r *searchRun) promoteSoleMatch() {
 	}
 	if best != nil {
 		best.overtake(rival)
+		best.sole = true
 	}
 }
 
@@ -98,11 +106,18 @@ func (r *searchRun) promoteExactMatches() {
 	r.promoteSoleMatch()
 }
 
-// overtake raises a candidate's score just above rival. Candidates that overtake the same rival
-// keep their order.
 func (c *candidate) overtake(rival float64) {
-	const margin = 0.01
 	if c.score <= rival {
-		c.score, c.promoted = rival+(1-rival)*margin*c.score, true
+		c.score, c.promoted = Overtake(c.score, rival), true
 	}
+}
+
+// Overtake raises a score just above rival, unless it is higher. Scores that overtake the same rival
+// keep their order.
+func Overtake(score, rival float64) float64 {
+	const margin = 0.01
+	if score > rival {
+		return score
+	}
+	return rival + (1-rival)*margin*score
 }

@@ -57,6 +57,7 @@ type candidate struct {
 	embedded   bool // near is real, not an estimate
 	score      float64
 	promoted   bool     // by a rule that overrides scores
+	sole       bool     // see [Hit.SoleMatch]
 	doc        *docMeta // set by locate, as are version, ordinal and page
 	version    int64
 	ordinal    int
@@ -390,7 +391,7 @@ func (r *searchRun) buildHits() {
 		r.locate(c)
 		r.result.Hits = append(r.result.Hits, Hit{
 			DocumentID: c.doc.id, Version: c.version, Attempt: c.doc.attempt,
-			chunk: c.chunk, Ordinal: c.ordinal, Page: c.page, Score: c.score,
+			chunk: c.chunk, Ordinal: c.ordinal, Page: c.page, Score: c.score, SoleMatch: c.sole,
 			Parts: Parts{
 				BM25: c.bm25, Keyword: r.keywordScore(c), Cosine: float64(c.near.cosine),
 				HasVector: c.embedded, Space: c.near.space, Window: c.near.window, Boost: r.boosts[c.doc.id],

@@ -74,6 +74,19 @@ func Replace(query string, replacements map[string]string) (out Corrected) {
 	return out
 }
 
+// BestCorrection picks among the corrections that several indexes propose for a word: the closest, and then
+// the one that most of them propose. Empty proposals do not count.
+func BestCorrection(typed string, proposals []string) (best string) {
+	votes := make(map[string]int)
+	cost := func(word string) int { return typoCost(strings.ToLower(typed), strings.ToLower(word)) }
+	for _, p := range proposals {
+		if votes[p]++; p != "" && (best == "" || cmp.Or(cost(p)-cost(best), votes[best]-votes[p]) < 0) {
+			best = p
+		}
+	}
+	return best
+}
+
 // Selection is the evaluated filter of a query in one view.
 type Selection struct {
 	view          *View

@@ -8641,9 +8641,11 @@ type CorpusStatistics struct {
 	// The number of chunks that match each query word.
 	Frequencies map[string]int64 `protobuf:"bytes,3,rep,name=frequencies,proto3" json:"frequencies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The BM25 scores of the best documents, highest first.
-	BestScores    []float64 `protobuf:"fixed64,4,rep,packed,name=best_scores,json=bestScores,proto3" json:"best_scores,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BestScores []float64 `protobuf:"fixed64,4,rep,packed,name=best_scores,json=bestScores,proto3" json:"best_scores,omitempty"`
+	// The documents with the exact word of a one-word query. A knowledge base counts up to two.
+	ExactDocuments int32 `protobuf:"varint,5,opt,name=exact_documents,json=exactDocuments,proto3" json:"exact_documents,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CorpusStatistics) Reset() {
@@ -8702,6 +8704,13 @@ func (x *CorpusStatistics) GetBestScores() []float64 {
 		return x.BestScores
 	}
 	return nil
+}
+
+func (x *CorpusStatistics) GetExactDocuments() int32 {
+	if x != nil {
+		return x.ExactDocuments
+	}
+	return 0
 }
 
 // A knowledge base's answer to a stage that precedes the search.
@@ -8792,7 +8801,7 @@ func (x *SearchSurvey) GetNoPhrase() bool {
 	return false
 }
 
-// What the coordinator needs to rank a hit by date and diversity, as its knowledge base would.
+// What the coordinator needs to rank a hit as its knowledge base would.
 type HitSignals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The date of the document, or else when its content was added.
@@ -8802,7 +8811,11 @@ type HitSignals struct {
 	// The document has interim vectors.
 	Interim bool `protobuf:"varint,3,opt,name=interim,proto3" json:"interim,omitempty"`
 	// The similarity, from 0 to 1, to other hits of the document, by their chunk numbers.
-	Similarities  map[int32]float32 `protobuf:"bytes,4,rep,name=similarities,proto3" json:"similarities,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"fixed32,2,opt,name=value"`
+	Similarities map[int32]float32 `protobuf:"bytes,4,rep,name=similarities,proto3" json:"similarities,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"fixed32,2,opt,name=value"`
+	// The similarities to the better hits of the document on earlier pages.
+	SeenSimilarities []float32 `protobuf:"fixed32,5,rep,packed,name=seen_similarities,json=seenSimilarities,proto3" json:"seen_similarities,omitempty"`
+	// It is the best hit of the only document with the exact word of a one-word query.
+	SoleMatch     bool `protobuf:"varint,6,opt,name=sole_match,json=soleMatch,proto3" json:"sole_match,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8863,6 +8876,20 @@ func (x *HitSignals) GetSimilarities() map[int32]float32 {
 		return x.Similarities
 	}
 	return nil
+}
+
+func (x *HitSignals) GetSeenSimilarities() []float32 {
+	if x != nil {
+		return x.SeenSimilarities
+	}
+	return nil
+}
+
+func (x *HitSignals) GetSoleMatch() bool {
+	if x != nil {
+		return x.SoleMatch
+	}
+	return false
 }
 
 // The content of SearchResponse.next_page_token.
@@ -9581,13 +9608,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05embed\x18\x03 \x01(\bR\x05embed\x12\x18\n" +
 	"\acharged\x18\x04 \x01(\bR\acharged\x12\x12\n" +
 	"\x04seen\x18\x05 \x03(\x06R\x04seen\x12\x1a\n" +
-	"\brevision\x18\x06 \x01(\x03R\brevision\"\xf9\x01\n" +
+	"\brevision\x18\x06 \x01(\x03R\brevision\"\xa2\x02\n" +
 	"\x10CorpusStatistics\x12\x16\n" +
 	"\x06chunks\x18\x01 \x01(\x03R\x06chunks\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12T\n" +
 	"\vfrequencies\x18\x03 \x03(\v22.granary.node.v1.CorpusStatistics.FrequenciesEntryR\vfrequencies\x12\x1f\n" +
 	"\vbest_scores\x18\x04 \x03(\x01R\n" +
-	"bestScores\x1a>\n" +
+	"bestScores\x12'\n" +
+	"\x0fexact_documents\x18\x05 \x01(\x05R\x0eexactDocuments\x1a>\n" +
 	"\x10FrequenciesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf4\x02\n" +
@@ -9602,13 +9630,16 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tno_phrase\x18\x06 \x01(\bR\bnoPhrase\x1a?\n" +
 	"\x11UnknownWordsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcc\x02\n" +
 	"\n" +
 	"HitSignals\x12.\n" +
 	"\x04date\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04date\x12\x14\n" +
 	"\x05decay\x18\x02 \x01(\x01R\x05decay\x12\x18\n" +
 	"\ainterim\x18\x03 \x01(\bR\ainterim\x12Q\n" +
-	"\fsimilarities\x18\x04 \x03(\v2-.granary.node.v1.HitSignals.SimilaritiesEntryR\fsimilarities\x1a?\n" +
+	"\fsimilarities\x18\x04 \x03(\v2-.granary.node.v1.HitSignals.SimilaritiesEntryR\fsimilarities\x12+\n" +
+	"\x11seen_similarities\x18\x05 \x03(\x02R\x10seenSimilarities\x12\x1d\n" +
+	"\n" +
+	"sole_match\x18\x06 \x01(\bR\tsoleMatch\x1a?\n" +
 	"\x11SimilaritiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x02R\x05value:\x028\x01\"]\n" +
