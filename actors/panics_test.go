@@ -1,7 +1,9 @@
 package actors_test
 
 import (
+	"context"
 	"errors"
+	"net/http"
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -31,4 +33,32 @@ func TestPanickingReadFailsOnlyItsCall_A5(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPanickingPageFailsOnlyItsSync_A5_K2(t *testing.T) {
+	t.Parallel()
+	for name, sitemap := range map[string]int{"sitemap": 0, "links": http.StatusNotFound} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, setup{}, func(t *testing.T, w *world) {
+				c := w.created("notes")
+				c.follow(0)
+				w.web.set("/", `<html><a href="/a">alpha</a>`)
+				w.web.set("/a", "alpha one")
+				w.web.change(func() { w.web.status["/sitemap.xml"] = sitemap })
+				c.wantRun("first", c.sync(false), outcome{added: 2}, "")
+
+				w.web.change(func() {
+					w.web.hold = func(_ context.Context, path string) error {
+						if path == "/a" {
+							panic("a bug")
+						}
+						return nil
+					}
+				})
+				if run := c.sync(false); run.GetError().GetReason() != kb.ReasonCrashed || len(c.names()) != 2 {
+					t.Errorf("%v left %v, want CRASHED and both documents", run, c.names())
+				}
+			})
+		})
+	}
 }

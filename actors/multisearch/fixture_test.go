@@ -80,7 +80,7 @@ func vectorOf(text string) []float32 {
 func (f *fixture) Scores(_ context.Context, _ string, texts []string) (scores []float64, _ error) {
 	f.reranks.Add(1)
 	for _, text := range texts {
-		scores = append(scores, 0.5+0.4*float64(strings.Count(text, "urgent")))
+		scores = append(scores, 0.5+0.4*float64(min(1, strings.Count(text, "urgent"))))
 	}
 	return scores, nil
 }
