@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -30,6 +32,7 @@ func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieval
 		req.History = append(req.History, &v1.Turn{Question: t.Question, Answer: t.Answer})
 	}
 	out.plan = s.cfg.Answers.Plan(ctx, req)
+	out.found = proto.CloneOf(out.found) // the result cache shares the response with other callers
 	lists := [][]*v1.Hit{out.found.GetHits()}
 	for _, query := range out.plan.Queries {
 		more, err := s.search(ctx, req, query, true)

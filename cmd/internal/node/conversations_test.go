@@ -29,7 +29,8 @@ func TestL3_Conversations(t *testing.T) {
 	s := nodetest.Start(t, answeredBy(model))
 	officeKB(t, s)
 	for _, check := range []func(*testing.T, *nodetest.Server, *answertest.Server){
-		followUpsKeepTheirSubject, responsesCiteFiles, responsesReportFailures, storedAnswersFollowTheirDocuments,
+		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged,
+		responsesCiteFiles, responsesReportFailures, storedAnswersFollowTheirDocuments,
 	} {
 		model.Say("Das Büro öffnet um 8 [1]. Bring cake.")
 		check(t, s, model)
@@ -51,6 +52,20 @@ func followUpsKeepTheirSubject(t *testing.T, s *nodetest.Server, model *answerte
 	req.KnowledgeBase = "missing"
 	if _, err := ask(t.Context(), s.Clients, req); err == nil || len(model.Requests()) != calls {
 		t.Errorf("a question that cannot be searched for cost a call of the model: %v", err)
+	}
+}
+
+func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *answertest.Server) {
+	req := &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "Sundays?", History: []*granaryv1.Turn{{Question: "Where are the cars parked?"}},
+		Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}
+	for range 2 { // the second search caches its response
+		if got, err := ask(t.Context(), s.Clients, req); err != nil || len(got.found.GetHits()) == 0 {
+			t.Fatal(got.found, err)
+		}
+	}
+	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: req.GetQuestion(), Retrieval: req.GetRetrieval()})
+	if err != nil || len(found.GetHits()) != 0 {
+		t.Errorf("a search returns %d hits of a conversation: %v", len(found.GetHits()), err)
 	}
 }
 
