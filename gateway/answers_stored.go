@@ -69,7 +69,7 @@ func (s asking) loadConversation(ctx context.Context, req *v1.AskRequest) (turns
 		if err := json.Unmarshal(data, &turns); err != nil {
 			return nil, fmt.Errorf("decode a conversation: %w", err)
 		}
-		if err := s.dropUnreadableAnswers(ctx, turns); err != nil {
+		if err := s.dropUnreadableAnswers(ctx, turns, req.GetAsUser()); err != nil {
 			return nil, err
 		}
 	}
@@ -79,8 +79,12 @@ func (s asking) loadConversation(ctx context.Context, req *v1.AskRequest) (turns
 	return turns, nil
 }
 
-// dropUnreadableAnswers removes the answers that cite a document which has since been deleted or hidden from the caller.
-func (s asking) dropUnreadableAnswers(ctx context.Context, turns []storedTurn) error {
+// dropUnreadableAnswers removes the answers that cite a document which has since been deleted or hidden from the caller,
+// or from asUser if that is set.
+func (s asking) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, asUser *v1.EndUser) error {
+	own := *callOf(ctx) // the audit record keeps the revision and the reason of the search
+	own.asUser = asUser
+	ctx = context.WithValue(ctx, callKey{}, &own)
 	ctx, cancel := context.WithTimeout(ctx, defaultUnaryTime)
 	defer cancel()
 	readable := make(map[string]bool)
@@ -88,7 +92,8 @@ func (s asking) dropUnreadableAnswers(ctx context.Context, turns []storedTurn) e
 		for _, name := range t.Documents {
 			if _, known := readable[name]; !known {
 				_, err := documents(s).GetDocument(ctx, &v1.GetDocumentRequest{Name: name})
-				if err != nil && !kb.Is(err, kb.ReasonDocumentNotFound) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) && !kb.Is(err, kb.ReasonPermission) {
+				if err != nil && !kb.Is(err, kb.ReasonDocumentNotFound) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) &&
+					!kb.Is(err, kb.ReasonPermission) && !kb.Is(err, kb.ReasonAllDocumentsRequired) {
 					return err
 				}
 				readable[name] = err == nil

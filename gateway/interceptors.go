@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/gateway/inside"
 	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -26,6 +27,8 @@ type call struct {
 	remote    string    // address of the client
 	revision  int64     // of the knowledge base, from the last reply of its grain
 	bypass    string    // how the call bypassed access rules, for the audit log; see noteBypass
+
+	asUser *v1.EndUser // applies to operations that have no as_user of their own
 
 	failedTargets map[string]*kb.Error // of a search in several knowledge bases, by name; for the audit log
 

@@ -88,7 +88,7 @@ func (g *Gateway) resolveGroups(ctx context.Context, p *Principal) error {
 // prepareAccess completes the header of a call that names another user. It refuses a call that involves access
 // rules while the knowledge base may be on a node of the previous release, which would ignore them.
 func (g *Gateway) prepareAccess(ctx context.Context, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) error {
-	user := asUserOf(msg)
+	user := cmp.Or(asUserOf(msg), callOf(ctx).asUser)
 	hasRule := msg.GetAddDocument().GetSpec().GetAccess() != nil || msg.GetAddDraftSource().GetSpec().GetAccess() != nil
 	if (hasRule || user != nil) && !g.cfg.Upgraded() {
 		return kb.UpgradeUnfinished()

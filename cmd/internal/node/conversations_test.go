@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/inside"
@@ -29,7 +30,7 @@ func TestL3_Conversations(t *testing.T) {
 	s := nodetest.Start(t, answeredBy(model))
 	officeKB(t, s)
 	for _, check := range []func(*testing.T, *nodetest.Server, *answertest.Server){
-		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged,
+		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged, storedAnswersFollowAccessRules,
 		responsesCiteFiles, responsesReportFailures, storedAnswersFollowTheirDocuments,
 	} {
 		model.Say("Das Büro öffnet um 8 [1]. Bring cake.")
@@ -192,5 +193,26 @@ func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *
 	}
 	if err != nil || !strings.Contains(lastPrompt(model), earlier+"\n") {
 		t.Errorf("after the cited document was deleted: %v\n%s", err, lastPrompt(model))
+	}
+}
+
+// INV17: with as_user, that user's access decides whether a stored answer is used.
+func storedAnswersFollowAccessRules(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+	const fields = officeQuestion + `,"granary":{"asUser":{"user":"ann"}}`
+	_, first := respond(t, s, fields)
+	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: "When is the office open?"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, allowed := range []string{"user:bob", "user:ann"} {
+		rule := &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{allowed}}}}
+		if _, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+			Document: &granaryv1.Document{Name: found.GetHits()[0].GetDocument(), Access: rule}}); err != nil {
+			t.Fatal(err)
+		}
+		status, _ := respond(t, s, fields+`,"previous_response_id":"`+first[0].ID+`"`)
+		if used := strings.Contains(lastPrompt(model), "Das Büro"); status != http.StatusOK || used != (allowed == "user:ann") {
+			t.Errorf("a source for %s: status %d, stored answer used: %t", allowed, status, used)
+		}
 	}
 }
