@@ -33,18 +33,26 @@ func (s asking) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieval
 	}
 	out.plan = s.cfg.Answers.Plan(ctx, req)
 	out.found = proto.CloneOf(out.found) // the result cache shares the response with other callers
-	lists := [][]*v1.Hit{out.found.GetHits()}
+	lists, confident := [][]*v1.Hit{out.found.GetHits()}, hasConfidentHit(out.found)
 	for _, query := range out.plan.Queries {
 		more, err := s.search(ctx, req, query, true)
 		if err != nil {
 			return out, err
 		}
 		lists = append(lists, more.GetHits())
-		out.found.Doubtful = out.found.GetDoubtful() && more.GetDoubtful()
+		confident = confident || hasConfidentHit(more)
 	}
-	out.found.Hits = fuseHits(lists)
+	applied := out.found.GetApplied().GetConfig().GetRetrieval()
+	perDocument := applied.GetMaxPerDocument()
+	if len(req.GetKnowledgeBases()) > 1 { // the first one's limit does not apply to the others
+		perDocument = req.GetRetrieval().GetMaxPerDocument()
+	}
+	out.found.Hits = fuseHits(lists, int(applied.GetTopN()), int(perDocument))
+	out.found.Doubtful = !confident && len(out.found.GetHits()) > 0
 	return out, nil
 }
+
+func hasConfidentHit(r *v1.SearchResponse) bool { return len(r.GetHits()) > 0 && !r.GetDoubtful() }
 
 // search runs one search of a question. Derived queries are trials: analytics count each question once.
 func (s asking) search(ctx context.Context, req *v1.AskRequest, query string, derived bool) (*v1.SearchResponse, error) {
@@ -54,17 +62,16 @@ func (s asking) search(ctx context.Context, req *v1.AskRequest, query string, de
 		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
 }
 
-// fuseHits merges rankings by reciprocal rank, and returns as many hits as the longest has.
-func fuseHits(lists [][]*v1.Hit) (out []*v1.Hit) {
+// fuseHits merges rankings by reciprocal rank, and returns the topN best hits. A perDocument of 0 is no limit.
+func fuseHits(lists [][]*v1.Hit, topN, perDocument int) (out []*v1.Hit) {
 	const firstRank = 2 // small, so that each query's best hits reach the LLM
 	type chunk struct {
 		document string
 		ordinal  int32
 	}
 	key := func(h *v1.Hit) chunk { return chunk{h.GetDocument(), h.GetChunk()} }
-	scores, limit := make(map[chunk]float64), 0
+	scores, seen := make(map[chunk]float64), make(map[string]int)
 	for _, hits := range lists {
-		limit = max(limit, len(hits))
 		for i, h := range hits {
 			if scores[key(h)] == 0 {
 				out = append(out, h)
@@ -73,5 +80,9 @@ func fuseHits(lists [][]*v1.Hit) (out []*v1.Hit) {
 		}
 	}
 	slices.SortStableFunc(out, func(a, b *v1.Hit) int { return cmp.Compare(scores[key(b)], scores[key(a)]) })
-	return out[:min(len(out), limit)]
+	out = slices.DeleteFunc(out, func(h *v1.Hit) bool {
+		seen[h.GetDocument()]++
+		return perDocument > 0 && seen[h.GetDocument()] > perDocument
+	})
+	return out[:min(len(out), topN)]
 }

@@ -30,7 +30,7 @@ func TestL3_Conversations(t *testing.T) {
 	s := nodetest.Start(t, answeredBy(model))
 	officeKB(t, s)
 	for _, check := range []func(*testing.T, *nodetest.Server, *answertest.Server){
-		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged, storedAnswersFollowAccessRules,
+		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged, storedAnswersFollowAccessRules, mergedHitsKeepTheSettings,
 		responsesCiteFiles, responsesReportFailures, storedAnswersFollowTheirDocuments,
 	} {
 		model.Say("Das Büro öffnet um 8 [1]. Bring cake.")
@@ -67,6 +67,23 @@ func followUpsLeaveCachedResultsUnchanged(t *testing.T, s *nodetest.Server, _ *a
 	found, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "handbook", Query: req.GetQuestion(), Retrieval: req.GetRetrieval()})
 	if err != nil || len(found.GetHits()) != 0 {
 		t.Errorf("a search returns %d hits of a conversation: %v", len(found.GetHits()), err)
+	}
+}
+
+func mergedHitsKeepTheSettings(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+	createKB(t, s, "fruit")
+	s.Settle(t, s.AddText(t, "fruit", "fruit.md", "# A\n\nApples. "+strings.Repeat("They are red. ", 150)+"\n\n# B\n\nPlums.").GetName())
+	req := &granaryv1.AskRequest{KnowledgeBase: "fruit", Question: "Tell me something regarding tasty snacks", History: []*granaryv1.Turn{{Question: "Hello"}}}
+	model.Say(`["apples", "plums"]`)
+	for perDocument, want := range []int{2, 1} {
+		req.Retrieval = &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), MaxPerDocument: new(int32(perDocument))}
+		if got, err := ask(t.Context(), s.Clients, req); err != nil || len(got.found.GetHits()) != want {
+			t.Errorf("max_per_document %d: %d hits, want %d: %v", perDocument, len(got.found.GetHits()), want, err)
+		}
+	}
+	model.Say(`["plums zebra volcano trombone glacier"]`)
+	if got, err := ask(t.Context(), s.Clients, req); err != nil || !got.found.GetDoubtful() {
+		t.Errorf("a search without hits made weak hits confident: %v", err)
 	}
 }
 
