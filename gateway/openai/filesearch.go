@@ -58,6 +58,11 @@ func FileSearchResults(found *v1.SearchResponse) []FileSearchResult {
 	out := make([]FileSearchResult, len(found.GetHits()))
 	for i, h := range found.GetHits() {
 		one := hitOf(h, found.GetRevision())
+		for _, k := range found.GetKnowledgeBases() {
+			if strings.HasPrefix(h.GetDocument(), k.GetKnowledgeBase()+"/") {
+				one.Granary.Revision = k.GetRevision()
+			}
+		}
 		out[i] = FileSearchResult{one.FileID, one.Filename, one.Score, one.Attributes, h.GetText(), one.Granary}
 	}
 	return out

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -101,6 +102,7 @@ type openAIResponse struct {
 			Annotations []struct {
 				Filename string
 				Index    int
+				Granary  struct{ Revision int }
 			}
 		}
 	}
@@ -128,7 +130,7 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 	_, got := respond(t, s, fields)
 	whole := got[0]
 	if whole.Status != "completed" || len(whole.Output) != 2 || len(whole.Output[0].Results) == 0 || whole.Output[0].Results[0].Filename != "hours.md" ||
-		fmt.Sprint(whole.Output[1].Content) != "[{Das Büro öffnet um 8. Bring cake. [{hours.md 21}]}]" {
+		!regexp.MustCompile(`^\[{Das Büro öffnet um 8\. Bring cake\. \[{hours\.md 21 {[1-9]\d*}}]}]$`).MatchString(fmt.Sprint(whole.Output[1].Content)) {
 		t.Fatalf("%+v", whole)
 	}
 	_, events := respond(t, s, fields+`,"stream":true`)
