@@ -19,6 +19,13 @@ var (
 	language = regexp.MustCompile("^[ \t]*(?:`{3,}|~{3,})[ \t]*([A-Za-z0-9+#_-]{0,20})")
 )
 
+// addressEnds match where a URL may end without a space: at non-ASCII punctuation, or else at a
+// script that attaches its words. Either can also be part of the URL.
+var addressEnds = []*regexp.Regexp{
+	regexp.MustCompile(`[^\PP[:ascii:]]|\pZ`),
+	regexp.MustCompile(`[\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}]`),
+}
+
 // removed replaces a URL that occurs in no passage.
 const removed = "(link removed)"
 
@@ -36,9 +43,25 @@ func newChecker(passages []Passage) *checker {
 		c.texts = append(c.texts, strings.ReplaceAll(p.Text, " ", ""))
 		for _, a := range append(address.FindAllString(p.Text, -1), p.URL) {
 			c.addresses[trimURL(a)] = a != ""
+			for _, end := range addressEnds {
+				a = end.ReplaceAllString(a, " ")
+				for _, short := range address.FindAllString(a, -1) {
+					c.addresses[trimURL(short)] = true
+				}
+			}
 		}
 	}
 	return c
+}
+
+// withoutAttachedText cuts a match of address down to a known URL, or else to the shortest that it may be.
+func (c *checker) withoutAttachedText(a string) string {
+	for _, end := range addressEnds {
+		if at := end.FindStringIndex(a); at != nil && !c.addresses[trimURL(a)] && begins.MatchString(a[:at[0]]) {
+			a = a[:at[0]]
+		}
+	}
+	return trimURL(a)
 }
 
 // trimURL strips trailing sentence punctuation from a URL.
@@ -167,7 +190,7 @@ func (r *markdownRewriter) next(s string) int {
 	switch c := s[0]; c {
 	case 'h', 'H', 'f', 'F', 'w', 'W':
 		if a := begins.FindString(s); a != "" {
-			return r.address(trimURL(a), s)
+			return r.address(r.withoutAttachedText(a), s)
 		}
 	case '!', '[', "【"[0]:
 		if n := r.link(s); n > 0 {

@@ -97,6 +97,23 @@ func TestL3_WhatIsInNoPassageIsNoLinkAndHTMLStaysText(t *testing.T) {
 	}
 }
 
+func TestL3_KnownURLsNeedNoSpaceAfterThem(t *testing.T) {
+	passages := []Passage{{Text: "见https://a.example/x，或https://b.example/yを参照。 „https://c.example“ https://d.example/東京 https://e.example/1–2"}}
+	for written, want := range map[string]string{
+		"https://a.example/x https://b.example/y https://c.example": "https://a.example/x https://b.example/y https://c.example",
+		"见https://a.example/x，周五提交":                                 "见 https://a.example/x ，周五提交",
+		"https://c.example에서":                                       "https://c.example 에서",
+		"https://d.example/東京。":                                     "https://d.example/東京 。",
+		"https://e.example/1–2":                                     "https://e.example/1–2",
+		"https://c.example。evil.example":                            "https://c.example 。evil.example",
+		"https://evil.example/，周五提交":                                "(link removed) ，周五提交",
+	} {
+		if got := newChecker(passages).statement(written).Text; got != want {
+			t.Errorf("%q: got %q, want %q", written, got, want)
+		}
+	}
+}
+
 // shown reads Markdown as those do who show it, with tables and with addresses in texts that
 // become links. It returns what should not be in an answer.
 func shown(markdown string) (wrong []string) {
