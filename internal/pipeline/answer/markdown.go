@@ -12,8 +12,8 @@ import (
 var (
 	address = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|www\\.)[^\\s<>\"`|\\[\\]\\\\]+")
 	begins  = regexp.MustCompile(`^(?:` + address.String() + `)`)
-	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`)       // what may follow a complete URL
-	ends    = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:\s|$)`) // what may follow a citation without a space
+	over    = regexp.MustCompile(`^[.,:!?*_)]*(?:\s|$)`)                         // what may follow a complete URL
+	ends    = regexp.MustCompile(`^[.,;:!?…'"”’*_)]*(?:[\s。，、；：！？）」』।॥،؛؟۔]|$)`) // what may follow a citation without a space
 
 	link     = regexp.MustCompile(`^!?\[([^\[\]\n]*)\]\([ \t]*<?([^\s<>()\\]*)>?(?:[ \t]+["'][^"'\n]*["'])?[ \t]*\)`)
 	language = regexp.MustCompile("^[ \t]*(?:`{3,}|~{3,})[ \t]*([A-Za-z0-9+#_-]{0,20})")

@@ -39,6 +39,8 @@ func TestL3_StatementsNameTheirPassages(t *testing.T) {
 		"| Day | Open |\n|---|---|\n| Mo | 8 [2] |\n| Tu | 9 [1] |\nThat is all.": {
 			{"| Day | Open |\n|---|---|\n| Mo | 8 |\n| Tu | 9 |\n", []int{2, 1}}, {"That is all.", nil}},
 		"Run:\n```sh\nls a[1] <x\n```\n[1]\nThen `b[2]` runs.": {{"Run:\n```sh\nls a[1] <x\n```\n\n", []int{1}}, {"Then `b[2]` runs.", nil}},
+		"八点开门[2]，请先询问[1]。":                                     {{"八点开门，请先询问。", []int{2, 1}}},
+		"आठ बजे [2]।":                                          {{"आठ बजे।", []int{2}}},
 		"开门时间是八点。[2]请先询问。[1]":                                  {{"开门时间是八点。", []int{2}}, {"请先询问。", []int{1}}},
 	} {
 		got := statements(written)
