@@ -51,7 +51,7 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 	r, err := t.Searches.Search(ctx, &v1.SearchRequest{KnowledgeBase: base, Filter: inNames(in.Path),
 		Query: `"` + strings.ReplaceAll(pattern, `"`, " ") + `"`,
 		Retrieval: &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TopN: new(int32(grepHits)),
-			Diversity: new(0.0), MinScore: new(0.0), Rerank: new(false)}})
+			Diversity: new(0.0), MinScore: new(0.0), MaxPerDocument: new(int32(0)), Rerank: new(false)}})
 	if err != nil {
 		return nil, err
 	}

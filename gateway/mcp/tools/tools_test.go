@@ -256,3 +256,11 @@ func TestGrepShowsEachLineOnceAndInItsPlace(t *testing.T) {
 		t.Errorf("asked for %s, %s", r.GetQuery(), r.GetFilter())
 	}
 }
+
+func TestGrepLiftsTheLimitPerDocument_L1(t *testing.T) {
+	w := &world{asked: []*v1.SearchRequest{}}
+	w.call(t, "k0", "grep", map[string]any{"pattern": "needle"})
+	if r := w.asked[0].GetRetrieval(); r.MaxPerDocument == nil || r.GetMaxPerDocument() != 0 {
+		t.Errorf("searched with %v", r)
+	}
+}
