@@ -35,6 +35,7 @@ type grepIn struct {
 type line struct {
 	place
 	name, text string
+	repeated   bool // a table's title or header, copied into a later chunk
 }
 
 // grep asks the index for the phrase, and shows the lines of what it finds: no text that lacks
@@ -62,8 +63,7 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 	slices.SortStableFunc(lines, func(a, b line) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.document, b.document), cmp.Compare(a.offset, b.offset))
 	})
-	// Chunks share sentences with their neighbours.
-	lines = slices.CompactFunc(lines, func(a, b line) bool { return a.place == b.place })
+	lines = distinctLines(lines)
 	if len(lines) == 0 {
 		return text(fmt.Sprintf("No line contains %q. Partial words and regular expressions do not match: use whole words, or use query.", clip.Runes(pattern, lineChars))), nil
 	}
@@ -78,6 +78,18 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 		out.WriteString("\n[More lines may match. Narrow the search with path or more words.]\n")
 	}
 	return text(strings.TrimSpace(out.String())), nil
+}
+
+// distinctLines removes from sorted lines what chunks share: overlapping sentences, and the headers of tables.
+func distinctLines(lines []line) []line {
+	seen := make(map[[2]string]bool)
+	lines = slices.DeleteFunc(lines, func(l line) bool {
+		key := [2]string{l.document, l.text}
+		duplicate := l.repeated && seen[key]
+		seen[key] = true
+		return duplicate
+	})
+	return slices.CompactFunc(lines, func(a, b line) bool { return a.place == b.place && a.repeated == b.repeated })
 }
 
 // inNames is a filter for documents that have path in their name, or are called so; * stands
@@ -102,7 +114,7 @@ func linesOf(hit *v1.Hit, pattern string) []line {
 	for l := range strings.SplitAfterSeq(hit.GetText(), "\n") {
 		if i := indexFold(l, pattern); i >= 0 {
 			p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart()+max(0, at-repeated))
-			out = append(out, line{p, cmp.Or(hit.GetDisplayName(), p.document), around(l, i)})
+			out = append(out, line{p, cmp.Or(hit.GetDisplayName(), p.document), around(l, i), at+int64(len(l)) <= repeated})
 		}
 		at += int64(len(l))
 	}

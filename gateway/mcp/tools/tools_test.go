@@ -264,3 +264,12 @@ func TestGrepLiftsTheLimitPerDocument_L1(t *testing.T) {
 		t.Errorf("searched with %v", r)
 	}
 }
+
+func TestGrepShowsARepeatedHeaderOnce_L1(t *testing.T) {
+	later := hit("t.csv", "id,error\n7,disk error\n")
+	later.Start, later.End = 100, 113
+	w := &world{hits: []*v1.Hit{later, hit("t.csv", "id,error\n1,none\n")}}
+	if got := read(w.call(t, "k0", "grep", map[string]any{"pattern": "error"})); got != "t.csv\nk0/t.csv@3#10: id,error\nk0/t.csv@3#100: 7,disk error" {
+		t.Error(got)
+	}
+}
