@@ -121,14 +121,14 @@ func linesOf(hit *v1.Hit, pattern string) []line {
 	return out
 }
 
-// indexFold is where s has part, whatever the capitals; -1 if it has not. What lower case makes
-// longer or shorter is compared as it is.
+// indexFold returns the byte offset of part in s, ignoring case, or -1.
 func indexFold(s, part string) int {
-	lower := strings.ToLower(s)
-	if len(lower) != len(s) {
-		return strings.Index(s, part)
+	fold := func(text string) string { return strings.ToLower(strings.ToUpper(text)) } // also unifies ς and σ
+	before, _, found := strings.Cut(fold(s), fold(part))
+	if !found {
+		return -1
 	}
-	return strings.Index(lower, strings.ToLower(part))
+	return len(string([]rune(s)[:utf8.RuneCountInString(before)])) // folding keeps the number of runes, but not of bytes
 }
 
 // around cuts a long line to what stands around a byte of it.

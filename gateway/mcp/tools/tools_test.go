@@ -273,3 +273,12 @@ func TestGrepShowsARepeatedHeaderOnce_L1(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestGrepIgnoresCaseInTurkishAndGreek_L1(t *testing.T) {
+	for pattern, text := range map[string]string{"ofis": "İzmir Ofis", "kapı": "KAPI", "οδος": "ΟΔΟΣ", "far": strings.Repeat("İ", 500) + " FAR"} {
+		w := &world{hits: []*v1.Hit{hit("a.md", text)}}
+		if got := read(w.call(t, "k0", "grep", map[string]any{"pattern": pattern})); !strings.HasSuffix(got, text[len(text)-4:]) {
+			t.Errorf("%s: %s", pattern, got)
+		}
+	}
+}
