@@ -153,13 +153,13 @@ func Iterate(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document
 
 // substringMatcher returns a case-insensitive substring test. All calls share one buffer.
 func substringMatcher(part string) func(name string) bool {
-	wanted := []byte(strings.ToLower(part))
+	wanted := []byte(strings.ToLower(strings.ToUpper(part))) // also unifies ς and σ
 	var buffer []byte
 	return func(name string) bool {
 		lower := buffer[:0]
 		for _, r := range name {
 			if r >= utf8.RuneSelf || 'A' <= r && r <= 'Z' {
-				r = unicode.ToLower(r)
+				r = unicode.ToLower(unicode.ToUpper(r))
 			}
 			lower = utf8.AppendRune(lower, r)
 		}

@@ -123,6 +123,18 @@ func TestSuggestionsFollowRenamesDeletionsAndSnapshots_L5(t *testing.T) {
 	check(x.View(), "", "over", "Overview@b#2")
 }
 
+func TestIgnoringCaseCoversTheFinalSigma_L5(t *testing.T) {
+	for text, typed := range map[string]string{"ΟΔΟΣ": "οδος", "οδος": "ΟΔΟΣ"} {
+		d := outlined("a", "", text)
+		d.Metadata = map[string]string{"street": text}
+		v := indexInBatches(t, []search.SegmentDoc{d}, 1).View()
+		values := v.Facets(search.FacetQuery{Fields: facetFields("metadata.street"), MaxValues: 1, ValuePrefix: typed}).Facets[0].Values
+		if got, matches := suggested(v, typed, nil), parsedFilter(t, `title : "`+typed+`"`).MatchesDocument(d); got == "" || !matches || len(values) != 1 {
+			t.Errorf("%s: suggestions %q, filter %t, facet values %v", typed, got, matches, values)
+		}
+	}
+}
+
 // browseCorpus returns documents with a title, a name, headings and four metadata keys.
 func browseCorpus(n, headings int, phrase func(words int) string) []search.SegmentDoc {
 	random, docs := rand.New(rand.NewPCG(1, 2)), make([]search.SegmentDoc, n)

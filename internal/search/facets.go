@@ -154,7 +154,7 @@ func frequentFields(selections []selection) (fields []FacetField, more bool) {
 }
 
 func countFacet(selections []selection, f FacetField, q *FacetQuery) Facet {
-	out, counts, prefix := Facet{Field: f}, make(map[string]int), strings.ToLower(q.ValuePrefix)
+	out, counts, prefix := Facet{Field: f}, make(map[string]int), foldCase(q.ValuePrefix)
 	types := make(map[kb.ValueType]bool)
 	for _, s := range selections {
 		c := s.columns[f]
@@ -171,7 +171,7 @@ func countFacet(selections []selection, f FacetField, q *FacetQuery) Facet {
 				v.typ = kb.ValueList
 			}
 			types[v.typ] = true
-			if prefix == "" || strings.HasPrefix(strings.ToLower(v.text), prefix) {
+			if prefix == "" || strings.HasPrefix(foldCase(v.text), prefix) {
 				counts[v.text] += int(n)
 			}
 		}

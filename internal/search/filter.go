@@ -237,7 +237,7 @@ type pattern struct {
 }
 
 func newPattern(s string) pattern {
-	p := pattern{text: strings.ToLower(s)}
+	p := pattern{text: foldCase(s)}
 	p.text, p.front = strings.CutPrefix(p.text, "*")
 	p.text, p.back = strings.CutSuffix(p.text, "*")
 	if !p.front && !p.back {
@@ -246,11 +246,14 @@ func newPattern(s string) pattern {
 	return p
 }
 
+// foldCase returns the form in which texts compare regardless of case. Σ has two lower cases.
+func foldCase(s string) string { return strings.ReplaceAll(strings.ToLower(s), "ς", "σ") }
+
 func (p pattern) match(s string) bool {
 	if p.text == "" {
 		return s != ""
 	}
-	s = strings.ToLower(s)
+	s = foldCase(s)
 	switch {
 	case p.front && p.back:
 		return strings.Contains(s, p.text)

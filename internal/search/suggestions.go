@@ -93,7 +93,7 @@ func suggestionKey(text string) string {
 	if !isASCII(text) {
 		text = norm.NFKC.String(text)
 	}
-	return suggest.Key(stripAccents(strings.ToLower(text)))
+	return suggest.Key(stripAccents(foldCase(text)))
 }
 
 // dictionary returns the segment's texts of one kind. Each phrase lists its documents by id, so
