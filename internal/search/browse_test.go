@@ -135,6 +135,15 @@ func TestIgnoringCaseCoversTheFinalSigma_L5(t *testing.T) {
 	}
 }
 
+func TestFacetFiltersSeeListItemsThatDifferOnlyInType_L5(t *testing.T) {
+	d := outlined("a", "", "")
+	d.Metadata, d.Types = map[string]string{"tags": `[1,"1"]`}, kb.ValueTypes{"tags": kb.ValueList}
+	q := search.FacetQuery{Fields: facetFields("metadata.tags"), MaxValues: 5, Filter: parsedFilter(t, `metadata.tags < "b"`)}
+	if got := indexInBatches(t, []search.SegmentDoc{d}, 1).View().Facets(q).Facets[0].Values; len(got) != 1 || got[0].Count != 1 {
+		t.Error(got)
+	}
+}
+
 // browseCorpus returns documents with a title, a name, headings and four metadata keys.
 func browseCorpus(n, headings int, phrase func(words int) string) []search.SegmentDoc {
 	random, docs := rand.New(rand.NewPCG(1, 2)), make([]search.SegmentDoc, n)

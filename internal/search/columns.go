@@ -15,6 +15,7 @@ type columnValue struct {
 	text   string
 	typ    kb.ValueType
 	inList bool
+	repeat bool // an earlier item of the list has the same text, perhaps with another type
 }
 
 type cell struct{ doc, value uint32 }
@@ -39,7 +40,7 @@ func (s *Segment) buildColumns() (columns, int64) {
 				byKey[e.key] = b
 			}
 			for text, typ := range kb.MetadataValues(e.value, e.typ) {
-				b.add(doc, columnValue{text, typ, e.typ == kb.ValueList})
+				b.add(doc, columnValue{text: text, typ: typ, inList: e.typ == kb.ValueList})
 			}
 		}
 	}
@@ -59,11 +60,11 @@ type columnBuilder struct {
 	ordinals map[columnValue]uint32
 }
 
-// add gives a document a value, unless its list has repeated it.
+// add gives a document a value. Filters see a repeated one, but it is not counted.
 func (b *columnBuilder) add(doc uint32, v columnValue) {
 	for i := len(b.cells) - 1; i >= 0 && b.cells[i].doc == doc; i-- {
 		if b.values[b.cells[i].value].text == v.text {
-			return
+			v.repeat = true
 		}
 	}
 	ordinal, known := b.ordinals[v]

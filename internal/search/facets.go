@@ -164,7 +164,7 @@ func countFacet(selections []selection, f FacetField, q *FacetQuery) Facet {
 		out.Documents += c.countDocuments(s.docs)
 		for i, n := range c.countValues(s.docs) {
 			v := c.values[i]
-			if n == 0 {
+			if n == 0 || v.repeat {
 				continue
 			}
 			if v.inList {
