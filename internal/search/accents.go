@@ -35,6 +35,12 @@ func stripAccents(word string) string {
 	return b.String()
 }
 
+// foldCase returns the form in which texts compare regardless of case.
+func foldCase(s string) string { return foldSigma(strings.ToLower(s)) }
+
+// foldSigma unifies the two lower cases of Σ. It keeps byte offsets.
+func foldSigma(s string) string { return strings.ReplaceAll(s, "ς", "σ") }
+
 // latinEnd is the end of the block Latin Extended-A, which completes most European alphabets.
 const latinEnd = 0x180
 

@@ -70,7 +70,7 @@ func (r *searchRun) findSoleMatch() {
 	for i := 0; i < len(t.named) && r.sole.documents < 2; i++ {
 		s := &r.view.segs[t.named[i].seg]
 		name := newPhraseText(s.seg.descs[t.named[i].doc].Load().name)
-		if chunk, ok := r.firstAllowedOf(t.named[i]); ok && len(name.find(stripAccents(t.word))) > 0 {
+		if chunk, ok := r.firstAllowedOf(t.named[i]); ok && len(name.find(foldSigma(stripAccents(t.word)))) > 0 {
 			r.sole.add(r.view, s.base+chunk)
 		}
 	}

@@ -246,9 +246,6 @@ func newPattern(s string) pattern {
 	return p
 }
 
-// foldCase returns the form in which texts compare regardless of case. Σ has two lower cases.
-func foldCase(s string) string { return strings.ReplaceAll(strings.ToLower(s), "ς", "σ") }
-
 func (p pattern) match(s string) bool {
 	if p.text == "" {
 		return s != ""

@@ -1,6 +1,9 @@
 package search
 
-import "slices"
+import (
+	"slices"
+	"unicode/utf8"
+)
 
 // The index holds these kinds of terms, distinguished by their first byte:
 //
@@ -61,8 +64,17 @@ func (s *stemmer) termsOf(t token) []string {
 	return s.terms(string(t.text), t.stem)
 }
 
-// addForms appends the terms that match a query word.
+// addForms appends the terms that match a query word. The index has a Greek word's final sigma as ς,
+// or as σ if it was a capital.
 func (s *stemmer) addForms(to []form, word string, stem bool) []form {
+	if last, size := utf8.DecodeLastRuneInString(word); last == 'ς' || last == 'σ' {
+		word = word[:len(word)-size]
+		return s.addSpelling(s.addSpelling(to, word+"ς", stem), word+"σ", stem)
+	}
+	return s.addSpelling(to, word, stem)
+}
+
+func (s *stemmer) addSpelling(to []form, word string, stem bool) []form {
 	bare := stripAccents(word)
 	if bare == word {
 		root := s.root(word, stem)

@@ -63,6 +63,15 @@ func TestAcronymsAndHindiNounsMatchTheirPlurals_K3(t *testing.T) {
 	}
 }
 
+func TestGreekFinalSigmaMatchesInAnyCase_K3(t *testing.T) {
+	for _, language := range []string{"el", ""} {
+		expectFirst(t, language, map[string][]string{"οδός": {"Η ΟΔΟΣ"}, "οδος": {"Η ΟΔΟΣ"}, "ΟΔΟΣ": {"η οδός"}, "ΝΟΜΟΣ": {"ο νομος"}})
+	}
+	if got := find(t, texts(t, "el", "Η ΟΔΟΣ ΕΡΜΟΥ", "η οδός Ερμού", "Ερμού ή οδός"), reading(words(`"οδός Ερμού"`))).Hits; len(got) != 2 {
+		t.Errorf("the phrase found %q", ids(got))
+	}
+}
+
 func TestPartsOfCompoundsMatch_K3(t *testing.T) {
 	for language, cases := range map[string]map[string][]string{
 		"de": {"Frist": {"Die Kündigungsfrist"}, "Fristen": {"Die Kündigungsfrist"}, "Kündigung": {"Die Kündigungsfrist"}, "Maschine": {"Die Kaffeemaschinenwartung"},

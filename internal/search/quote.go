@@ -111,7 +111,7 @@ func newPhraseText(text string) phraseText {
 		}
 	}}
 	t.run(text)
-	out.text = b.String()
+	out.text = foldSigma(b.String())
 	return out
 }
 
