@@ -60,3 +60,11 @@ func TestTheClosestCorrectionOfAnyKnowledgeBaseWins_L5(t *testing.T) {
 		t.Errorf("corrected to %q", got)
 	}
 }
+
+func TestAMissingPhraseIsReportedOnce_L5(t *testing.T) {
+	req := request(`"purple tank" leaks`, "handbook", "tickets")
+	req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
+	if got := twoBases(t).search(req).GetMessage(); strings.Count(got, "quoted phrase") != 1 {
+		t.Errorf("the message is %q", got)
+	}
+}

@@ -68,8 +68,11 @@ func (r *run) mergeStatus() *granaryv1.SearchResponse {
 }
 
 func joinMessages(a, b string) string {
-	if a == "" || strings.Contains(a, b) {
-		return cmp.Or(a, b)
+	switch {
+	case strings.Contains(a, b):
+		return a
+	case strings.Contains(b, a):
+		return b
 	}
 	return a + "; " + b
 }
