@@ -20,7 +20,7 @@ func TestQueryExpansionScoresAsInOneKnowledgeBase_L5(t *testing.T) {
 		f.add("all", fmt.Sprint("d", i), d.text)
 		f.add(fmt.Sprint("part", i%2), fmt.Sprint("d", i), d.text)
 	}
-	for _, query := range []string{"sla", "ssds", "apis", "16 GB", "2022", "pto", "Frist", "Urlaubsantrag", "किताब", "aproval"} {
+	for _, query := range []string{"sla", "ssds", "apis", "16 GB", "2022", "pto", "Frist", "Urlaubsantrag", "किताब", "approvl"} {
 		search := func(ids ...string) *v1.SearchResponse {
 			req := request(query, ids...)
 			req.Retrieval = &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), Synonyms: new("pto, paid time off")}
@@ -56,7 +56,7 @@ func TestTheClosestCorrectionOfAnyKnowledgeBaseWins_L5(t *testing.T) {
 	f := newFixture(t)
 	f.add("a", "disks", "mount the generator")
 	f.add("b", "index", "the generation at that moment")
-	if got := f.search(request("Geeration moent", "a", "b")).GetCorrectedQuery(); got != "Generation moment" {
+	if got := f.search(request("Geeration moent", "a", "b")).GetCorrectedQuery(); got != "Generation moment" { //nolint:misspell // the typo under test
 		t.Errorf("corrected to %q", got)
 	}
 }
