@@ -26,7 +26,11 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 		return nil, err
 	}
 	uid := begun.GetKnowledgeBase().GetUid()
-	if err := im.addAll(uid); err != nil {
+	// ZIP and tar documents come last. Otherwise they could add their members first, without the members' own settings.
+	if err = im.addAll(uid, false); err == nil && len(im.archives) > 0 {
+		err = im.addAll(uid, true)
+	}
+	if err != nil {
 		im.undo(uid)
 		return nil, err
 	}
@@ -37,7 +41,8 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 
 func (im *importer) beginKey() string { return "import/" + im.key }
 
-func (im *importer) addAll(uid string) error {
+// addAll adds either the ZIP and tar documents of the plan, or everything else.
+func (im *importer) addAll(uid string, archives bool) error {
 	r, _, err := im.cfg.Blobs.OpenBlob(im.ctx, callOf(im.ctx).principal.Tenant, im.planID)
 	if err != nil {
 		return err
@@ -52,17 +57,20 @@ func (im *importer) addAll(uid string) error {
 		if err != nil {
 			return err
 		}
-		if err := im.addLine(uid, text); err != nil {
+		var line planLine
+		if err := json.Unmarshal(text, &line); err != nil {
+			return err
+		}
+		if im.archives[line.ID] != archives {
+			continue
+		}
+		if err := im.addLine(uid, line); err != nil {
 			return err
 		}
 	}
 }
 
-func (im *importer) addLine(uid string, text []byte) error {
-	var line planLine
-	if err := json.Unmarshal(text, &line); err != nil {
-		return err
-	}
+func (im *importer) addLine(uid string, line planLine) error {
 	if line.TestQuestions != nil {
 		return im.setTestQuestions(uid, line.TestQuestions)
 	}

@@ -78,6 +78,7 @@ type importer struct {
 	nextCheck int64                       // of them, at which room is asked for
 	plan      journal.BlobWriter          // lines of documents to add
 	planID    string                      // its blob
+	archives  map[string]bool             // ids of the ZIP and tar documents that have members
 	documents int64
 	expired   int64
 	checked   bool // nothing is stored
@@ -238,6 +239,7 @@ var documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-
 
 // planLine is a document to add.
 type planLine struct {
+	ID     string          `json:"id,omitempty"`
 	Spec   json.RawMessage `json:"spec"`
 	SHA256 string          `json:"sha256,omitempty"`
 	URL    string          `json:"url,omitempty"`
@@ -278,7 +280,13 @@ func (im *importer) Document(d archive.Document) error {
 	if err != nil {
 		return err
 	}
-	plan := planLine{Spec: text, SHA256: d.SHA256, URL: d.URL}
+	if id := kb.ArchiveOf(d.Origin); id != "" {
+		if im.archives == nil {
+			im.archives = make(map[string]bool)
+		}
+		im.archives[id] = true
+	}
+	plan := planLine{ID: d.ID, Spec: text, SHA256: d.SHA256, URL: d.URL}
 	if im.files[d.File] && d.File == d.ID {
 		plan.File = d.File
 	}

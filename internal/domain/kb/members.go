@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // An archive is a document without text whose files, its members, are documents of their own. A member's
@@ -20,10 +21,11 @@ func (d *Document) Archive() string {
 	if d == nil {
 		return ""
 	}
-	return archiveOf(d.Origin)
+	return ArchiveOf(d.Origin)
 }
 
-func archiveOf(origin string) string {
+// ArchiveOf returns the id of the archive that a member's origin names, or "".
+func ArchiveOf(origin string) string {
 	rest, isMember := strings.CutPrefix(origin, memberScheme)
 	if id, _, ok := strings.Cut(rest, "/"); isMember && ok && ValidDocumentID(id) {
 		return id
@@ -63,6 +65,7 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 	if err != nil {
 		return nil, err
 	}
+	replaced := archive.Live != nil && archive.Live.Blob != archive.Source.Blob
 	list := make([]AddRequest, len(members))
 	for i, m := range members {
 		r := complete(AddRequest{Origin: MemberOrigin(id, m.Path), Source: m.Source, OnDuplicate: DuplicateReturn,
@@ -70,8 +73,10 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 		if r.Format < FormatThird { // earlier releases would not apply the archive's deletion and rule to its members
 			return nil, UpgradeUnfinished()
 		}
-		if k.fromOrigin(r.Origin) == nil {
+		if d := k.fromOrigin(r.Origin); d == nil {
 			r.Name, r.Metadata, r.Types = m.Path, archive.Metadata, archive.Types
+		} else if !replaced && d.Source.SHA256 == m.Source.SHA256 { // reprocessed or imported: the member keeps its settings
+			r.Access, r.ExpireAt, r.Date, r.Chunking = nil, time.Time{}, time.Time{}, d.Chunking
 		}
 		if k.Document(m.ID) == nil {
 			r.NewID = m.ID

@@ -1,0 +1,74 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/cmd/internal/nodetest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The document of these tests, and its imported copy.
+const (
+	sourceDoc = "knowledgeBases/notes/documents/d"
+	copiedDoc = "knowledgeBases/copy/documents/d"
+)
+
+// startWithDocument starts a server and waits until it has processed sourceDoc.
+func startWithDocument(t *testing.T, spec *granaryv1.DocumentSpec, data []byte) *nodetest.Server {
+	t.Helper()
+	s := nodetest.Start(t)
+	s.CreateKB(t, "notes")
+	spec.KnowledgeBase, spec.DocumentId = "notes", "d"
+	if _, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Data{Data: data}}); err != nil {
+		t.Fatal(err)
+	}
+	s.Settle(t, sourceDoc)
+	return s
+}
+
+// importAndReprocess processes sourceDoc again in both ways, and returns the results.
+func importAndReprocess(t *testing.T, s *nodetest.Server) []*granaryv1.Document {
+	t.Helper()
+	if _, err := importKB(t, s.Clients, "copy", "", exportKB(t, s.Clients, "notes", granaryv1.Compression_COMPRESSION_NONE)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Documents.ReprocessDocument(t.Context(), &granaryv1.ReprocessDocumentRequest{Name: sourceDoc}); err != nil {
+		t.Fatal(err)
+	}
+	return []*granaryv1.Document{s.Settle(t, copiedDoc), s.Settle(t, sourceDoc)}
+}
+
+func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testing.T) {
+	t.Parallel()
+	allow := func(who string) *granaryv1.AccessRule {
+		return &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{who}}}}
+	}
+	late, soon := timestamppb.New(time.Now().Add(2*time.Hour)), timestamppb.New(time.Now().Add(time.Hour))
+	s := startWithDocument(t, &granaryv1.DocumentSpec{Access: allow("group:staff"), DocumentTime: late,
+		Expiration: &granaryv1.DocumentSpec_ExpireTime{ExpireTime: late}}, zipped("pay.txt", "Salaries."))
+	documentAt := func(kb string, i int) *granaryv1.Document {
+		list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: kb})
+		if err != nil || len(list.GetDocuments()) != 2 {
+			t.Fatalf("%v, %v", list, err)
+		}
+		return list.GetDocuments()[i]
+	}
+	updated, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+		Document:   &granaryv1.Document{Name: documentAt("notes", 1).GetName(), Access: allow("group:board"), ExpireTime: soon, DocumentTime: soon},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access", "expire_time", "document_time"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	importAndReprocess(t, s)
+	want := updated.GetDocument()
+	for _, d := range []*granaryv1.Document{documentAt("notes", 1), documentAt("copy", 0)} { // an import adds members first
+		if !proto.Equal(d.GetAccess(), want.GetAccess()) || !proto.Equal(d.GetExpireTime(), want.GetExpireTime()) || !proto.Equal(d.GetDocumentTime(), want.GetDocumentTime()) {
+			t.Errorf("the member is %v, want %v", d, want)
+		}
+	}
+}
