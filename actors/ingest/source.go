@@ -159,6 +159,7 @@ func ContentOf(p *pipeline.Parsed) kb.Content {
 func ChunkOptions(eff kb.Effective) chunk.Options {
 	opt := chunk.DefaultOptions()
 	opt.TargetWords, opt.MaxWords, opt.OverlapSentences = eff.TargetWords, eff.MaxWords, eff.OverlapSentences
+	opt.TargetWords = min(opt.TargetWords, opt.MaxWords) // they may come from two layers, of which one changed after validation
 	opt.MaxBlockWords = max(opt.MaxBlockWords, 2*eff.MaxWords)
 	return opt
 }

@@ -222,6 +222,9 @@ func (s *tenantSettings) chunkingOverride(c *granaryv1.ChunkingConfig) (*kb.Chun
 	if err := call.Validate(nil); err != nil {
 		return nil, err
 	}
+	if s.kb.Importing() {
+		return &o, nil // the other layers may have changed since the document was first added
+	}
 	return &o, s.checkConfig(s.kb.Config(), call)
 }
 

@@ -72,3 +72,18 @@ func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testi
 		}
 	}
 }
+
+func TestADocumentsChunkingSurvivesALowerMaximum_I3(t *testing.T) {
+	t.Parallel()
+	s := startWithDocument(t, &granaryv1.DocumentSpec{Chunking: &granaryv1.ChunkingConfig{TargetWords: proto.Int32(140)}}, []byte("Oil the wheel."))
+	if _, err := s.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{
+		KnowledgeBase: &granaryv1.KnowledgeBase{Name: "notes", Config: &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{MaxWords: proto.Int32(130)}}},
+		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"config.chunking"}}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range importAndReprocess(t, s) {
+		if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {
+			t.Errorf("not ready: %v", d)
+		}
+	}
+}
