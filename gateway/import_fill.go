@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -34,7 +35,7 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 		im.undo(uid)
 		return nil, err
 	}
-	im.whole = !im.known
+	im.whole = !im.known && im.expired == 0
 	ended, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EndImport{EndImport: &nodev1.EndImport{Uid: uid}}}, im.beginKey()+"/end")
 	return ended.GetKnowledgeBase(), err
 }
@@ -93,6 +94,10 @@ func (im *importer) addLine(uid string, line planLine) error {
 	}
 	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
 		Spec: spec, Source: source, Distinct: true}}}, "import/"+uid+"/"+spec.GetDocumentId())
+	if e, ok := errors.AsType[*kb.Error](err); ok && len(e.Fields) == 1 && e.Fields[0].Field == "spec.expire_time" {
+		im.documents, im.expired = im.documents-1, im.expired+1 // it has expired since it was read
+		return nil
+	}
 	return err
 }
 

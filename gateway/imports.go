@@ -53,11 +53,11 @@ func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1conne
 		return nil, im.refusal(err)
 	}
 	connectionOf(ctx).streaming() // all is read; the answer takes its time
-	out := &v1.ImportKnowledgeBaseResponse{Documents: im.documents, ExpiredDocuments: im.expired, SourceBytes: summary.SourceBytes}
-	if out.KnowledgeBase, err = im.fill(summary.Hash); err != nil {
+	created, err := im.fill(summary.Hash)
+	if err != nil {
 		return nil, err
 	}
-	return out, nil
+	return &v1.ImportKnowledgeBaseResponse{KnowledgeBase: created, Documents: im.documents, ExpiredDocuments: im.expired, SourceBytes: summary.SourceBytes}, nil
 }
 
 // importer is one import. It is the sink of its archive.

@@ -1,6 +1,11 @@
 package node_test
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/gateway/archive"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -86,4 +92,32 @@ func TestADocumentsChunkingSurvivesALowerMaximum_I3(t *testing.T) {
 			t.Errorf("not ready: %v", d)
 		}
 	}
+}
+
+func TestAnImportSkipsADocumentThatExpiresMeanwhile_I3(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	stream, err := s.Archives.ImportKnowledgeBase(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b bytes.Buffer
+	w, err := archive.NewWriter(&b, archive.Header{KnowledgeBase: archive.KnowledgeBase{ID: "notes"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	flush := func() error {
+		return stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: b.Next(b.Len())}})
+	}
+	d := archive.Document{ID: "d", SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("x"))), Size: 1, ExpireTime: time.Now().Add(200 * time.Millisecond)}
+	err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: &granaryv1.ImportSpec{KnowledgeBaseId: "copy"}}})
+	err = errors.Join(err, w.Source(d.SHA256, d.Size, strings.NewReader("x")), w.Documents([]archive.Document{d}), flush())
+	time.Sleep(time.Until(d.ExpireTime))
+	if err := errors.Join(err, w.Close(0), flush()); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := stream.CloseAndReceive(); err != nil || r.GetDocuments() != 0 || r.GetExpiredDocuments() != 1 {
+		t.Errorf("the import returned %v, %v", r, err)
+	}
+	wantLoose(t, "after the import", s.Data)
 }
