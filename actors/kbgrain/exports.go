@@ -173,7 +173,7 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 
 func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDocument {
 	out := &nodev1.ExportDocument{CreatedRevision: d.CreatedSeq, Document: shown,
-		Spec: &granaryv1.DocumentSpec{DocumentId: d.ID, DocumentTime: wire.Timestamp(d.Date), DisplayName: d.Name, MediaType: d.MediaType, Metadata: d.Metadata,
+		Spec: &granaryv1.DocumentSpec{DocumentId: d.ID, DocumentTime: wire.Timestamp(d.Date), DisplayName: d.Name, MediaType: d.SourceType(), Metadata: d.Metadata,
 			TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, OnDuplicate: granaryv1.OnDuplicate(d.OnDuplicate)},
 		Source: &nodev1.SourceRef{Blob: d.Source.Blob, SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, Url: d.Link(), File: d.Source.File}}
 	if d.Chunking != nil {

@@ -257,7 +257,9 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 	if d.Chunking != nil {
 		call.Chunking = *d.Chunking
 	}
-	j := newJob(r.base, r.settings.limits(), d, r.modelOf(gen), r.settings.resolve(own, call), permit)
+	live := *d
+	live.MediaType = d.LiveType()
+	j := newJob(r.base, r.settings.limits(), &live, r.modelOf(gen), r.settings.resolve(own, call), permit)
 	j.Report, j.LowPriority, j.Vectors = func(any) {}, true, gen.Vectors
 	return j
 }

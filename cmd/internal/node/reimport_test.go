@@ -121,3 +121,37 @@ func TestAnImportSkipsADocumentThatExpiresMeanwhile_I3(t *testing.T) {
 	}
 	wantLoose(t, "after the import", s.Data)
 }
+
+func TestADocumentKeepsItsFormatWhenItIsParsedAgain_N1_I3(t *testing.T) {
+	t.Parallel()
+	s := startWithDocument(t, &granaryv1.DocumentSpec{DisplayName: "stock.csv"}, []byte("item,price\nlamp,3\n"))
+	reindex := func(when string) {
+		if _, err := s.KBs.RebuildKnowledgeBase(t.Context(), &granaryv1.RebuildKnowledgeBaseRequest{Name: "notes"}); err != nil {
+			t.Fatal(err)
+		}
+		nodetest.Await(t, "the reindex", func() bool {
+			r, err := s.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "notes"})
+			return err == nil && r.GetKnowledgeBase().GetGenerations()[1].GetState() == granaryv1.GenerationState_GENERATION_STATE_FORMER
+		})
+		r, err := s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "notes", Query: "lamp"})
+		if err != nil || len(r.GetHits()) != 1 || r.GetHits()[0].GetMediaType() != "text/csv" {
+			t.Errorf("reindexed %s: %v, %v", when, r.GetHits(), err)
+		}
+	}
+	if _, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+		Document: &granaryv1.Document{Name: sourceDoc, DisplayName: "Stock 1.2"}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name"}}}); err != nil {
+		t.Fatal(err)
+	}
+	reindex("after a rename")
+	for _, d := range importAndReprocess(t, s) {
+		if d.GetMediaType() != "text/csv" {
+			t.Errorf("%s has the type %s", d.GetName(), d.GetMediaType())
+		}
+	}
+	if _, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Text{Text: "PK\x03\x04"},
+		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "d", MediaType: "application/zip"}}); err != nil {
+		t.Fatal(err)
+	}
+	s.Settle(t, sourceDoc)
+	reindex("after a failed version of another type")
+}

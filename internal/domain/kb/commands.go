@@ -257,7 +257,7 @@ func (k *KB) Reprocess(id string, chunking *ChunkingConfig) ([]Event, error) {
 	if chunking == nil {
 		chunking = d.Chunking
 	}
-	return []Event{&DocumentAdded{ID: d.ID, Version: d.Version + 1, Refetch: again, Name: d.Name, MediaType: d.MediaType, Metadata: d.Metadata,
+	return []Event{&DocumentAdded{ID: d.ID, Version: d.Version + 1, Refetch: again, Name: d.Name, MediaType: d.SourceType(), Metadata: d.Metadata,
 		Types: d.Types, Source: d.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: chunking, ExpireAt: d.ExpireAt, Date: d.Date}}, nil
 }
 
