@@ -118,7 +118,8 @@ func (k *KB) Rebuild(next Generation, serving string) ([]Event, error) {
 	}
 	var events []Event
 	if b := k.generations.Building; b != nil {
-		events = append(events, &GenerationEnded{ID: b.ID})
+		// A model that is held or was rolled back must not be promoted automatically afterwards.
+		events = append(events, &GenerationEnded{ID: b.ID, Declined: b.Hold && next.Model == serving})
 	}
 	next.ID = k.generations.Last + 1
 	return append(events, &GenerationBegun{Generation: next, Serving: serving}), nil
@@ -232,8 +233,11 @@ func (k *KB) applyGeneration(at time.Time, e Event) (bool, error) {
 		}
 		next := e.Generation
 		next.Begun = at
-		g.Building, g.Last, g.Declined = &next, e.ID, ""
+		g.Building, g.Last = &next, e.ID
 		g.Serving.Model = firstOf(g.Serving.Model, e.Serving)
+		if e.Model != g.Serving.Model {
+			g.Declined = ""
+		}
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
 	case *GenerationPaused:
 		return true, g.pause(e.ID, true)
@@ -291,7 +295,7 @@ func (k *KB) applyEnded(at time.Time, e *GenerationEnded) error {
 	default:
 		return fmt.Errorf("generation %d cannot end", e.ID)
 	}
-	if e.Declined {
+	if e.Declined && gone.Model != g.Serving.Model {
 		g.Declined = gone.Model
 	}
 	if gone.Vectors != "" {

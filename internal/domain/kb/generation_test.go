@@ -131,3 +131,24 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 	_, err = w.k.RollBack()
 	refused(t, err, kb.CodeFailedPrecondition, kb.ReasonGenerationState)
 }
+
+func TestRechunkingDoesNotBringBackARejectedModel_N1(t *testing.T) {
+	for name, reject := range map[string]func(*world){
+		"cancelled": func(w *world) { w.do(w.k.CancelBuild(true)) },
+		"rolled back": func(w *world) {
+			w.do(w.k.Promote(w.now.Add(time.Hour), false))
+			w.do(w.k.RollBack())
+		},
+	} {
+		w := active(t)
+		w.do(w.k.Rebuild(kb.Generation{Model: "n"}, "m"))
+		reject(w)
+		w.do(w.k.Rebuild(kb.Generation{Model: "m", Chunking: &kb.ChunkingConfig{}}, "m"))
+		if w.do(w.k.CancelBuild(true)); w.k.Declined() != "n" {
+			t.Errorf("%s: the declined model is %q", name, w.k.Declined())
+		}
+		if w.do(w.k.Rebuild(kb.Generation{Model: "n"}, "m")); w.k.Declined() != "" {
+			t.Errorf("%s: the model is still declined after a request for it", name)
+		}
+	}
+}
