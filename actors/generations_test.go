@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -386,6 +387,32 @@ func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
 			time.Sleep(time.Minute)
 			r.first.Store(false)
 			time.Sleep(10 * time.Minute)
+		}
+	})
+}
+
+// N1: an index that is first loaded while a promotion is being committed has the new model, so a rollback cannot use it.
+func TestARollbackIgnoresAnIndexLoadedDuringThePromotion_N1(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{newModel: true}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		if err := c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Model: model, Hold: true}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		hold, done := w.faults.hold("Append", nil), make(chan error, 2)
+		go func() { done <- c.promote() }()
+		<-hold.entered
+		go func() { _, err := c.search(searched); done <- err }()
+		synctest.Wait()
+		hold.release()
+		if err := errors.Join(<-done, <-done, c.rollBack()); err != nil {
+			t.Fatal(err)
+		}
+		c.mustAdd("one", searched)
+		c.ready("one")
+		if got := c.nearest(searched); got < 0.99 {
+			t.Errorf("cosine %.3f", got)
 		}
 	})
 }

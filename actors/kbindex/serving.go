@@ -83,7 +83,7 @@ func (m *Manager) startLoad(first bool) {
 	ix := m.serving
 	ctx, cancel := context.WithCancel(context.Background())
 	ix.cancel = cancel
-	l := m.newLoader(m.servingModel(), m.Documents())
+	l := m.newLoader(ix.model, m.Documents())
 	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
 	l.useSnapshot, l.early = first && m.host.State().UID() != "", m.takeEarly()
 	go func() {

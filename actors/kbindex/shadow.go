@@ -195,7 +195,9 @@ func (m *Manager) demote(old *index) {
 	if gen == nil { // after a rollback
 		gen = m.host.State().Building()
 	}
-	if old.engine == nil || !old.ready || gen == nil || old.engine.View().Stats().Chunks > maxStandbyChunks {
+	// An index that was first loaded while the switch was being committed has the model of the new generation.
+	matches := gen != nil && old.Model == m.cfg.Models.Named(gen.Model).Name() && old.Vectors == gen.Vectors
+	if old.engine == nil || !old.ready || !matches || old.engine.View().Stats().Chunks > maxStandbyChunks {
 		old.close()
 		return
 	}
