@@ -126,3 +126,28 @@ func TestTheSecondModelEndsLongDocuments_C5(t *testing.T) {
 		}
 	})
 }
+
+func TestRescoringBackfillStopsWhenItsIndexIsReplaced_C5_N1(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{second: true}, func(t *testing.T, w *world) {
+		w.faults.on("Second", func(_ op, do func() error) error {
+			time.Sleep(time.Minute)
+			return do()
+		})
+		c := w.created("notes")
+		const documents = 6
+		for i := range documents {
+			c.mustAdd(fmt.Sprint("d", i), "alpha")
+		}
+		for i := range documents {
+			c.ready(fmt.Sprint("d", i))
+		}
+		c.found("alpha")
+		time.Sleep(10 * time.Second)
+		c.do(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{Rechunk: true}))
+		time.Sleep(time.Hour)
+		if n := w.faults.count("second"); n != 1+documents {
+			t.Errorf("%d passages were embedded, want one of the previous index and %d of the new one", n, documents)
+		}
+	})
+}

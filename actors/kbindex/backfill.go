@@ -79,7 +79,7 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 			continue
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
-			if ctx.Err() == nil && !b.ix.Dropped.Load() {
+			if ctx.Err() == nil && !b.ix.IsRetired() {
 				b.m.core.Log().Warn("failed to embed a document with the rescoring model", "document", d.ID, "error", err)
 			}
 			return
@@ -147,12 +147,12 @@ func (b *backfill) isCurrent(d *kb.Document) bool {
 
 // awaitIdleCPU waits until neither searches nor ingestion need the node's CPUs.
 func (b *backfill) awaitIdleCPU(ctx context.Context) error {
-	for !b.ix.Dropped.Load() && b.m.cfg.Busy() {
+	for !b.ix.IsRetired() && b.m.cfg.Busy() {
 		if err := grain.Sleep(ctx, backfillPoll); err != nil {
 			return err
 		}
 	}
-	if b.ix.Dropped.Load() {
+	if b.ix.IsRetired() {
 		return context.Canceled
 	}
 	return ctx.Err()

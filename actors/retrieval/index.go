@@ -38,6 +38,9 @@ type successor struct {
 	idx *search.Index
 }
 
+// IsRetired reports whether the index was dropped or superseded.
+func (ix *Index) IsRetired() bool { return ix.Dropped.Load() || ix.successor.Load() != nil }
+
 // Supersede sends searches that need a newer view to the index of the promoted generation.
 func (ix *Index) Supersede(next *Index, engine *search.Index) {
 	ix.successor.Store(&successor{next, engine})
