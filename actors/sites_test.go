@@ -219,6 +219,9 @@ func TestADocumentFollowsItsPage_K2(t *testing.T) {
 			}) {
 				t.Errorf("the page has another document: %v", d)
 			}
+			if d.GetSourceUrl() != d.GetOrigin() {
+				t.Errorf("the document of %s links to %s", d.GetOrigin(), d.GetSourceUrl())
+			}
 		}
 		c.wantRun("again", c.sync(false), outcome{unchanged: 2}, "")
 	})

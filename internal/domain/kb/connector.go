@@ -58,6 +58,9 @@ func (d *Document) Link() string {
 	if d.Item != nil {
 		return d.Item.Link
 	}
+	if d.Site != "" && d.Source.URL != "" && (strings.HasPrefix(d.Origin, "https://") || strings.HasPrefix(d.Origin, "http://")) {
+		return d.Origin // the page may have moved since it was fetched
+	}
 	return d.Source.URL
 }
 
