@@ -178,19 +178,21 @@ func (src source) sum() (string, error) {
 // step decides about one source.
 func (p *planner) step(src source) step {
 	d := p.known[src.from]
-	if d == nil {
-		if d = p.lostTwin(src); d != nil && !p.again {
-			return step{source: src, doc: d, was: d.GetOrigin()}
-		}
-		return step{source: src, send: true}
-	}
 	s := step{source: src, was: p.was[d.GetName()]}
+	renamed := false // the display name follows the file's
+	if d == nil {
+		if d = p.lostTwin(src); d == nil {
+			return step{source: src, send: true}
+		}
+		s.was = d.GetOrigin()
+		renamed = path.Base(d.GetDisplayName()) == baseOf(s.was)
+	}
 	ended := terminal(d.GetState()) && !succeeded(d.GetState()) // adding it again is how people retry
 	s.send = p.again || ended || src.hash == "" || src.hash != d.GetSha256()
 	if !s.send || s.was != "" {
 		s.doc = d
 	}
-	if s.send && !src.named && path.Ext(d.GetDisplayName()) == path.Ext(src.name) {
+	if s.send && !src.named && !renamed && path.Ext(d.GetDisplayName()) == path.Ext(src.name) {
 		s.name = d.GetDisplayName() // somebody may have given it this name
 	}
 	return s
