@@ -31,15 +31,17 @@ func (g *Gateway) readmit(ctx context.Context) error {
 		c.authFailure = authFailure(err)
 		return unauthenticated()
 	}
+	p.asked, p.hasGroups = t.asked, a.GetHasGroups()
 	switch {
 	case p.Scoped:
-		p.Grants = scopedGrants(p.claims, a)
+		if err := g.delegate(ctx, &p, a); err != nil {
+			return err
+		}
 	case p.KeyID != "":
 		p.Grants = accessGrants(a)
 	default:
 		p.Grants = append(tokenGrants(p), boundGrants(p, a)...)
 	}
-	p.asked, p.hasGroups = t.asked, a.GetHasGroups()
 	if err := g.resolveGroups(ctx, &p); err != nil {
 		return err
 	}

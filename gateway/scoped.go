@@ -57,21 +57,36 @@ func (g *Gateway) admitClaims(ctx context.Context, claims *nodev1.ScopedTokenCla
 	case p.KeyID != "" && t.access.GetKey() == nil:
 		return Principal{}, errRevoked
 	}
-	p.Grants, p.calls, p.keyLimit = scopedGrants(claims, t.access), t.calls, t.access.GetKey().GetCallsPerMinute()
+	p.calls, p.keyLimit = t.calls, t.access.GetKey().GetCallsPerMinute()
 	p.meet(t.access, t.asked)
-	return p, g.admitTenant(t.access)
+	if err := g.admitTenant(t.access); err != nil {
+		return p, err
+	}
+	err = g.delegate(ctx, &p, t.access)
+	return p, err
 }
 
-// scopedGrants returns the viewer role in each knowledge base of a token that its parent may delegate: as an
-// admin, or as an API key with that permission. parent is what the tenant says of the parent.
-func scopedGrants(claims *nodev1.ScopedTokenClaims, parent *nodev1.Access) []kb.Grant {
+// delegate sets a scoped token's grants to what its parent may delegate: as an admin, or as an API key with that
+// permission. parent is what the tenant says of the parent.
+func (g *Gateway) delegate(ctx context.Context, p *Principal, parent *nodev1.Access) error {
 	held, need := accessGrants(parent), kb.RoleAdmin
-	if claims.GetParentKeyId() == "" {
-		token := Principal{Roles: claims.GetParentRoles(), Workspace: claims.GetParentWorkspace()}
-		held = append(tokenGrants(token), boundGrants(token, parent)...)
+	if p.claims.GetParentKeyId() == "" {
+		token := Principal{Tenant: p.Tenant, Subject: p.claims.GetParentSubject(), Roles: p.claims.GetParentRoles(), Workspace: p.claims.GetParentWorkspace()}
+		token.Grants = append(tokenGrants(token), boundGrants(token, parent)...)
+		token.meet(parent, p.asked)
+		if err := g.resolveGroups(ctx, &token); err != nil {
+			return err
+		}
+		held, p.asked = token.Grants, token.asked
 	} else if parent.GetKey().GetCreateScopedTokens() {
 		need = kb.RoleViewer
 	}
+	p.Grants = scopedGrants(p.claims, held, need)
+	return nil
+}
+
+// scopedGrants returns the viewer role in each knowledge base of a token where its parent holds the needed role.
+func scopedGrants(claims *nodev1.ScopedTokenClaims, held []kb.Grant, need kb.Role) []kb.Grant {
 	var grants []kb.Grant
 	for _, id := range claims.GetScope().GetKnowledgeBases() {
 		for _, h := range held {

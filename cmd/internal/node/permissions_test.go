@@ -205,3 +205,19 @@ func (m *matrix) setGroup(tenant string, members ...string) {
 	m.Helper()
 	ok(m.admin(tenant).Groups.SetGroup(m.Context(), &granaryv1.SetGroupRequest{Group: "staff", Members: members}))(m.T)
 }
+
+func TestAnAdminThroughAGroupCreatesScopedTokens_M2(t *testing.T) {
+	t.Parallel()
+	w := newPermissionWorld(t)
+	w.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"user:bob"}))
+	w.add("b", "b.txt", "The second plan.", inlineRule(nil, []string{"group:admins"}))
+	ok(w.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:eve"}}))(t)
+	ok(w.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
+		Binding: &granaryv1.RoleBinding{Subject: "group:admins", Grant: &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: w.kb}}}))(t)
+	bob := mint(t, w.w.base, w.clientsOf(auth.Grant{Subject: "eve"}), &granaryv1.TokenScope{KnowledgeBases: []string{w.kb}, User: "bob", CallsPerMinute: 100_000})
+	w.expect("a", bob)
+
+	// The token ends with its parent's membership, even if its own user has the role.
+	ok(w.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:bob"}}))(t)
+	await(func() bool { return strings.Contains(w.found(bob), "permission_denied") })
+}
