@@ -122,7 +122,7 @@ func (n *notifier) flush() {
 		return
 	}
 	b.sent = n.Committed()
-	m := &nodev1.ReportEvents{KnowledgeBase: n.ID().ID, FirstRevision: b.first, Recalled: b.inherited}
+	m := &nodev1.ReportEvents{KnowledgeBase: n.ID().ID, FirstRevision: b.first, LastRevision: b.sent, Recalled: b.inherited}
 	n.tasks.run(func(context.Context) error {
 		_, err := n.askTenant(&nodev1.TenantCall{Operation: &nodev1.TenantCall_ReportEvents{ReportEvents: m}})
 		return err

@@ -1,7 +1,9 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"strings"
 	"time"
 
@@ -20,12 +22,12 @@ func (d *Dispatcher) Notify(report *nodev1.ReportEvents) (set []journal.Counter)
 	if d == nil {
 		return nil
 	}
-	id := report.GetKnowledgeBase()
+	id, last := report.GetKnowledgeBase(), cmp.Or(report.GetLastRevision(), math.MaxInt64) // unknown: read to the end
 	for _, w := range d.host.Tenant().Webhooks() {
 		if w.Disabled != "" || !w.Covers(id) {
 			continue
 		}
-		if o := d.ensureOutbox(w.ID); o.notify(id, report.GetFirstRevision(), report.GetRecalled()) {
+		if o := d.ensureOutbox(w.ID); o.notify(id, report.GetFirstRevision(), last) {
 			set = append(set, feedCounter(w.ID, id, o.feeds[id]))
 		}
 	}
@@ -62,7 +64,7 @@ func (d *Dispatcher) observeDeletion(w *grain.Write, id string, seq int64) {
 		o := d.ensureOutbox(hook.ID)
 		w.ClearCounters = append(w.ClearCounters, o.forget(hook.ID, id)...)
 		d.pruneLog(hook.ID, o, id)
-		if hook.Disabled == "" && hook.Matches(kb.EventKBDeleted, id) && o.notify(tenantFeed, seq, false) {
+		if hook.Disabled == "" && hook.Matches(kb.EventKBDeleted, id) && o.notify(tenantFeed, seq, seq) {
 			w.SetCounters = append(w.SetCounters, feedCounter(hook.ID, tenantFeed, o.feeds[tenantFeed]))
 		}
 	}

@@ -216,7 +216,9 @@ func (d *Dispatcher) newBatch(w kb.Webhook, o *outbox) *batch {
 	o.batches++
 	for _, name := range o.dueFeeds(now) {
 		f := o.feeds[name]
-		f.lastBatch, f.rewound = o.batches, false
+		if f.lastBatch, f.rewound = o.batches, false; name != tenantFeed { // the tenant reports before it commits
+			f.reported = 0 // this batch sees all that was reported so far
+		}
 		b.feeds = append(b.feeds, &feedProgress{name: name, after: f.after, since: f.since})
 	}
 	return b

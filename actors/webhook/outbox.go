@@ -40,7 +40,7 @@ type feed struct {
 	start     int64 // the events in (start, after] were delivered or filtered out
 	after     int64
 	since     time.Time // if set, replay from this time, unless after is earlier
-	reported  int64     // highest revision that the knowledge base reported
+	reported  int64     // highest revision that was reported since the last batch began
 	lastBatch int64     // the batch that read the feed last
 	notBefore time.Time // after a failed read: do not read before this time
 	rewound   bool      // the cursor was rewound during a batch
@@ -177,20 +177,19 @@ func (o *outbox) forget(id, name string) []string {
 	return gone
 }
 
-// notify records that a journal has events from revision first on, and reports whether the cursor must be
-// committed. recalled means that an earlier activation of the knowledge base made the report, so later
-// events may be unreported.
-func (o *outbox) notify(name string, first int64, recalled bool) bool {
+// notify records that a journal has events between the revisions first and last, and reports whether the
+// cursor must be committed. A batch may have read some of them already.
+func (o *outbox) notify(name string, first, last int64) bool {
 	f := o.feeds[name]
 	if f == nil {
-		o.feeds[name] = &feed{open: true, start: first - 1, after: first - 1, reported: first}
+		o.feeds[name] = &feed{open: true, start: first - 1, after: first - 1, reported: last}
 		return true
 	}
-	f.reported = max(f.reported, first)
+	f.reported = max(f.reported, last)
 	switch {
 	case first <= f.start && f.since.IsZero():
 		f.start, f.after, f.rewound = first-1, first-1, true
-	case f.open, first <= f.after && !recalled:
+	case f.open, last <= f.after:
 		return false // the feed will be read to its end, or already was
 	case first > f.after:
 		f.after = first - 1

@@ -20,7 +20,7 @@ type fixture struct {
 // newFixture returns an outbox whose feed "docs" has events from revision 10 on.
 func newFixture() *fixture {
 	f := &fixture{outbox: newOutbox(), now: time.Unix(1_800_000_000, 0).UTC(), counters: make(map[string]journal.Counter)}
-	f.notify("docs", 10, false)
+	f.notify("docs", 10, 10)
 	f.commit([]journal.Counter{feedCounter("w", "docs", f.feeds["docs"])}, nil)
 	return f
 }
@@ -74,14 +74,14 @@ func TestADeliveredFeedLeavesNoCounter(t *testing.T) {
 	}
 	f.send(12)
 	f.wantCounters(t)
-	if !f.due().IsZero() || f.notify("docs", 11, false) {
+	if !f.due().IsZero() || f.notify("docs", 11, 12) {
 		t.Error("delivered events are due again")
 	}
 }
 
 func TestAnEventReportedDuringABatchStaysDue(t *testing.T) {
 	f := newFixture()
-	f.notify("docs", 13, false)
+	f.notify("docs", 11, 13)
 	f.send(12)
 	f.wantCounters(t, "webhook/w/docs")
 	if f.restart(); f.due().IsZero() || f.feeds["docs"].after != 12 {

@@ -5182,8 +5182,10 @@ type ReportEvents struct {
 	KnowledgeBase string                 `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	// Revision of the first one that was not reported yet.
 	FirstRevision int64 `protobuf:"varint,2,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
-	// An earlier activation noted it, and may have reported it.
-	Recalled      bool `protobuf:"varint,3,opt,name=recalled,proto3" json:"recalled,omitempty"`
+	// An earlier activation noted it, and may have reported it. Only releases up to 85d7d99 read this.
+	Recalled bool `protobuf:"varint,3,opt,name=recalled,proto3" json:"recalled,omitempty"`
+	// The committed revision when the report was sent. Releases up to 85d7d99 leave it 0.
+	LastRevision  int64 `protobuf:"varint,4,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5237,6 +5239,13 @@ func (x *ReportEvents) GetRecalled() bool {
 		return x.Recalled
 	}
 	return false
+}
+
+func (x *ReportEvents) GetLastRevision() int64 {
+	if x != nil {
+		return x.LastRevision
+	}
+	return 0
 }
 
 // Makes a webhook, or a new secret of one, from what the gateway has made of chance.
@@ -9343,11 +9352,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vWebhookWish\x12\x1f\n" +
 	"\vevent_types\x18\x01 \x03(\tR\n" +
 	"eventTypes\x12'\n" +
-	"\x0fknowledge_bases\x18\x02 \x03(\tR\x0eknowledgeBases\"x\n" +
+	"\x0fknowledge_bases\x18\x02 \x03(\tR\x0eknowledgeBases\"\x9d\x01\n" +
 	"\fReportEvents\x12%\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x12%\n" +
 	"\x0efirst_revision\x18\x02 \x01(\x03R\rfirstRevision\x12\x1a\n" +
-	"\brecalled\x18\x03 \x01(\bR\brecalled\"o\n" +
+	"\brecalled\x18\x03 \x01(\bR\brecalled\x12#\n" +
+	"\rlast_revision\x18\x04 \x01(\x03R\flastRevision\"o\n" +
 	"\rCreateWebhook\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateWebhookRequestR\arequest\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
