@@ -2,7 +2,6 @@ package actors_test
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"testing"
 
@@ -23,8 +22,7 @@ func TestPanickingReadFailsOnlyItsCall_A5(t *testing.T) {
 			"Chunks":      {Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: &granaryv1.ListChunksRequest{Parent: d.GetName()}}},
 		} {
 			w.faults.on(step, func(op, func() error) error { panic("a bug") })
-			_, err := c.call(call)
-			if e, ok := errors.AsType[*kb.Error](err); !ok || e.Reason != kb.ReasonInternal {
+			if _, err := c.call(call); !kb.Is(err, kb.ReasonInternal) {
 				t.Errorf("%s panics: %v, want INTERNAL", step, err)
 			}
 			w.faults.on(step, nil)

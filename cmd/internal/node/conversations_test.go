@@ -224,7 +224,7 @@ func storedAnswersFollowAccessRules(t *testing.T, s *nodetest.Server, model *ans
 		t.Fatal(err)
 	}
 	for _, allowed := range []string{"user:bob", "user:ann"} {
-		rule := &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{allowed}}}}
+		rule := inlineRule(nil, []string{allowed})
 		if _, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
 			Document: &granaryv1.Document{Name: found.GetHits()[0].GetDocument(), Access: rule}}); err != nil {
 			t.Fatal(err)

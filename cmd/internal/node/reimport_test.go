@@ -51,11 +51,8 @@ func importAndReprocess(t *testing.T, s *nodetest.Server) []*granaryv1.Document 
 
 func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testing.T) {
 	t.Parallel()
-	allow := func(who string) *granaryv1.AccessRule {
-		return &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{who}}}}
-	}
 	late, soon := timestamppb.New(time.Now().Add(2*time.Hour)), timestamppb.New(time.Now().Add(time.Hour))
-	s := startWithDocument(t, &granaryv1.DocumentSpec{Access: allow("group:staff"), DocumentTime: late,
+	s := startWithDocument(t, &granaryv1.DocumentSpec{Access: inlineRule(nil, []string{"group:staff"}), DocumentTime: late,
 		Expiration: &granaryv1.DocumentSpec_ExpireTime{ExpireTime: late}}, zipped("pay.txt", "Salaries."))
 	documentAt := func(kb string, i int) *granaryv1.Document {
 		list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: kb})
@@ -65,7 +62,7 @@ func TestAMemberKeepsItsOwnSettingsWhenItsArchiveIsProcessedAgain_K4_I3(t *testi
 		return list.GetDocuments()[i]
 	}
 	updated, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
-		Document:   &granaryv1.Document{Name: documentAt("notes", 1).GetName(), Access: allow("group:board"), ExpireTime: soon, DocumentTime: soon},
+		Document:   &granaryv1.Document{Name: documentAt("notes", 1).GetName(), Access: inlineRule(nil, []string{"group:board"}), ExpireTime: soon, DocumentTime: soon},
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access", "expire_time", "document_time"}}})
 	if err != nil {
 		t.Fatal(err)
