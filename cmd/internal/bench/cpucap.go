@@ -1,13 +1,14 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // capPeriod is how often a capped process gets its share: often enough that a
@@ -78,23 +79,13 @@ func (c *cpuCap) limit(share float64) error {
 
 func (c *cpuCap) remove() error { return os.Remove(c.dir) }
 
-// cpuOfProcess is the CPU time that a process has used, its ended children aside.
+// cpuOfProcess returns the CPU time that a process has used, without its children. It reads the process's
+// CPU clock on Linux, because /proc counts in ticks of 10 ms.
 func cpuOfProcess(pid int) (time.Duration, error) {
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
+	const schedulerClock = 2
+	var used unix.Timespec
+	if err := unix.ClockGettime(int32(^pid<<3|schedulerClock), &used); err != nil { // the id of clock_getcpuclockid(3)
+		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
 	}
-	fields := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:]) // state is the first
-	var ticks int64
-	for _, i := range []int{11, 12} { // utime, stime
-		if i >= len(fields) {
-			return 0, fmt.Errorf("process %d: no CPU time in its status", pid)
-		}
-		n, err := strconv.ParseInt(string(fields[i]), 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * tick, nil
+	return time.Duration(used.Nano()), nil
 }

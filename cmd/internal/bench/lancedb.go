@@ -158,6 +158,7 @@ func (b *lanceBench) compare(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
+	note("CPU time of a search in each round, of which the first warms up: Granary %v, LanceDB %v", ours, theirs)
 	cpu, compared, ratio := quantile(ours[1:], 0.5), "–", "–"
 	if b.python != "" {
 		compared, ratio = "LanceDB: "+ms(quantile(theirs[1:], 0.5))+" CPU", times(quantile(theirs[1:], 0.5), cpu)+" its searches per CPU-second (goal 4)"
