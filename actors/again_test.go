@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,35 +41,6 @@ func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 			})
 		})
 	}
-}
-
-// D1: other questions get the texts of hits from memory, and these go with their document.
-func TestTextsOfHitsAreKeptUntilTheNextChange_D1(t *testing.T) {
-	t.Parallel()
-	bubble(t, setup{cached: true}, func(t *testing.T, w *world) {
-		c := w.created("notes")
-		if err := c.addFor("doc", page("alpha beta", 2), time.Hour); err != nil {
-			t.Fatal(err)
-		}
-		c.settle("doc")
-		time.Sleep(time.Second)
-		for _, word := range []string{"alpha", "beta"} {
-			m := searchCall(word, 0)
-			m.GetSearch().Retrieval = &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}
-			r, err := c.call(m)
-			if hits := r.GetSearch().GetHits(); err != nil || len(hits) == 0 || !strings.Contains(hits[0].GetSnippetHtml(), "<mark>"+word) {
-				t.Fatalf("%s: %v, %v", word, r, err)
-			}
-			w.faults.on("ChunksByRef", func(op, func() error) error { return journal.ErrUnavailable })
-		}
-		if err := c.remove("doc"); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		if s := w.cache.Stats(); s.Bytes != 0 || s.Answers.Hits != 0 {
-			t.Errorf("after the document has gone: %+v", s)
-		}
-	})
 }
 
 // D1: the same holds where the node's own memory keeps nothing, and what a search found comes

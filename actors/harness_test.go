@@ -150,7 +150,7 @@ func (w *world) start() {
 	}
 	var err error
 	if w.setup.cached {
-		size := int64(1 << 20)
+		size := int64(4 << 20)
 		if w.setup.shared != nil {
 			size = 1
 		}

@@ -28,6 +28,7 @@ type index struct {
 	waiting  []func(error)         // searches that arrived during a load
 	searches atomic.Int32          // in progress
 	results  *cache.Group          // cached search results for the current content; nil: none yet
+	texts    *retrieval.TextCache  // nil: none yet
 	changes  int                   // documents changed since the last snapshot
 
 	segments    map[segmentKey]*search.Segment // built by runs, not committed yet
@@ -71,6 +72,22 @@ func (ix *index) resultCache(c *cache.Cache, id journal.Identity) *cache.Group {
 	return ix.results
 }
 
+// textCache returns the cache for the texts of hits. It is valid as long as the index serves.
+func (ix *index) textCache(c *cache.Cache, id journal.Identity) *retrieval.TextCache {
+	if ix.texts == nil || ix.texts.Dropped() {
+		ix.texts.End()
+		ix.texts = retrieval.NewTextCache(c, id)
+	}
+	return ix.texts
+}
+
+// clearCaches removes the results and texts of an index that no longer serves.
+func (ix *index) clearCaches() {
+	ix.invalidateResults()
+	ix.texts.End()
+	ix.texts = nil
+}
+
 func (ix *index) invalidateResults() {
 	ix.results.End()
 	ix.results = nil
@@ -97,6 +114,7 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 				continue
 			}
 			changed[id] = e.After
+			ix.texts.Remove(e.Before)
 			if retrieval.IsSearchable(e.Before) && e.After != nil && e.Before.Rule != e.After.Rule {
 				ix.RuleChanges.Add(1)
 			}

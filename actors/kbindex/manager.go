@@ -21,7 +21,7 @@ type Config struct {
 	*grain.Config
 	Chunks journal.ChunkStore
 	Models *models.Set
-	Cache  *cache.Cache   // for search results; nil: nothing is cached
+	Cache  *cache.Cache   // for search results and the texts of hits; nil: nothing is cached
 	Memory *search.Memory // caps the memory of all indexes; nil: no cap
 
 	LargeIndex  int         // chunks from which an index is checkpointed while in use; 0: 16,384
@@ -150,7 +150,7 @@ func (m *Manager) Drop() {
 	}
 	m.serving = nil
 	ix.Dropped.Store(true)
-	ix.invalidateResults()
+	ix.clearCaches()
 	ix.cancelRenewal()
 	ix.close()
 	notifyAll(&ix.waiting, grain.TryAgain(retrieval.IndexRetry, "the index is being reloaded"))

@@ -42,6 +42,7 @@ func (m *Manager) WhenReady(f func(error)) {
 func (m *Manager) Select(t *retrieval.Target) {
 	ix := m.serving
 	t.Index, t.Engine, t.Results = &ix.Index, ix.engine, ix.resultCache(m.cfg.Cache, m.core.ID())
+	t.Texts = ix.textCache(m.cfg.Cache, m.core.ID())
 }
 
 // Pin protects an index from eviction during a search.

@@ -187,7 +187,7 @@ func switchedGeneration(done []*grain.Write) (id int64) {
 // demote keeps the index that served until now as the standby, unless it is too large.
 func (m *Manager) demote(old *index) {
 	old.Supersede(&m.serving.Index, m.serving.engine)
-	old.invalidateResults()
+	old.clearCaches()
 	old.segments, old.chunked = nil, nil
 	old.cancelRenewal()
 	old.cancel()

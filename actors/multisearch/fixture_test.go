@@ -2,6 +2,7 @@ package multisearch_test
 
 import (
 	"context"
+	"errors"
 	"hash/fnv"
 	"log/slog"
 	"math"
@@ -91,6 +92,10 @@ func (f *fixture) ChunksByRef(_ context.Context, _ journal.Scope, refs []journal
 		out[ref] = f.chunks[ref]
 	}
 	return out, nil
+}
+
+func (*fixture) Chunks(context.Context, journal.Scope, string, int, int) ([]journal.Chunk, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // add indexes a document with one chunk for each text, in a revision of its own.

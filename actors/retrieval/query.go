@@ -46,6 +46,7 @@ type Query struct {
 	stale                        bool
 	pending                      *granaryv1.DocumentsOnTheWay
 	results                      *cache.Group
+	texts                        textSession
 	log                          *searchlog.Recorder
 
 	// The index being searched. See useIndex and useOverlay.
@@ -84,7 +85,7 @@ func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
 	for errors.Is(err, errSuperseded) {
 		next := q.index.successor.Load()
 		q.useIndex(next.ix, next.idx)
-		q.results = nil
+		q.results, q.texts = nil, textSession{}
 		reply, err = q.run(ctx)
 	}
 	q.endSpan(reply, err)

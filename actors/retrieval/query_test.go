@@ -143,6 +143,10 @@ func (f *fixture) ChunksByRef(_ context.Context, _ journal.Scope, refs []journal
 	return out, nil
 }
 
+func (*fixture) Chunks(context.Context, journal.Scope, string, int, int) ([]journal.Chunk, error) {
+	return nil, errors.ErrUnsupported
+}
+
 func (*fixture) Model() string { return "test" }
 func (*fixture) Dims() int     { return 2 }
 

@@ -77,6 +77,7 @@ type Target struct {
 	Notice  string                       // shown unless the search is by keywords only
 
 	Results *cache.Group        // cached results of this state; nil: none
+	Texts   *TextCache          // of Index; nil: none
 	Log     *searchlog.Recorder // nil: the search is left out of analytics
 	Began   time.Time
 }
@@ -100,6 +101,8 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	}
 	if r.request.GetAsOfRevision() != 0 || r.request.GetGeneration() != 0 {
 		q.currentRevision, q.results = t.Revision, nil
+	} else if !t.Stale {
+		q.texts = t.Texts.begin()
 	}
 	if t.Overlay != nil {
 		q.useOverlay(t.Overlay)

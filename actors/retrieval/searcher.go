@@ -32,6 +32,8 @@ type Config struct {
 type ChunkReader interface {
 	// ChunksByRef omits the chunks that do not exist.
 	ChunksByRef(ctx context.Context, s journal.Scope, refs []journal.ChunkRef) (map[journal.ChunkRef]journal.Chunk, error)
+	// Chunks returns up to limit chunks of an attempt in order, beginning after an ordinal.
+	Chunks(ctx context.Context, s journal.Scope, attempt string, after, limit int) ([]journal.Chunk, error)
 }
 
 // Meters enforces a tenant's rate limits.

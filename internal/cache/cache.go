@@ -1,4 +1,4 @@
-// Package cache caches query embeddings and search results.
+// Package cache caches query embeddings, search results and the texts of hits.
 //
 // The first level is the node's memory. The optional second level is shared by all nodes
 // ([Cache.Share]). A hit in the shared level is copied to the first, and a computed value is
@@ -40,7 +40,7 @@ var kindNames = [numKinds]string{Questions: journal.CachedQueryVectors, Answers:
 // Config bounds a [Cache].
 type Config struct {
 	MaxBytes int64         // total size, including the overhead of each entry
-	TTL      time.Duration // time to live, from when the value was computed
+	TTL      time.Duration // time to live, from when the value was computed; see also [Pieces]
 }
 
 // entryOverhead is the approximate bookkeeping size of an entry, in bytes.
@@ -57,15 +57,30 @@ type Cache struct {
 
 // entry is a cached value with its size and owner.
 type entry struct {
-	value  any
-	bytes  int
-	kind   Kind
-	tenant string
-	kb     string // "": no knowledge base
+	value   any
+	bytes   int
+	kind    Kind
+	sliding bool // each use restarts its TTL
+	tenant  string
+	kb      string // "": no knowledge base
 }
 
 func (k entry) location() journal.CacheKey {
 	return journal.CacheKey{Kind: kindNames[k.kind], Tenant: k.tenant, KnowledgeBase: k.kb}
+}
+
+// expiry restarts the TTL of an entry when it is written, and that of a sliding one also when it is read.
+type expiry struct {
+	otter.ExpiryCalculator[keyHash, entry]
+	ttl time.Duration
+}
+
+// ExpireAfterRead implements [otter.ExpiryCalculator].
+func (x expiry) ExpireAfterRead(e otter.Entry[keyHash, entry]) time.Duration {
+	if e.Value.sliding {
+		return x.ttl
+	}
+	return e.ExpiresAfter()
 }
 
 // New returns a cache. An empty cache uses almost no memory.
@@ -73,7 +88,7 @@ func New(c Config) (*Cache, error) {
 	values, err := otter.New(&otter.Options[keyHash, entry]{
 		MaximumWeight:    uint64(c.MaxBytes),
 		Weigher:          func(_ keyHash, k entry) uint32 { return uint32(min(k.bytes+entryOverhead, 1<<31)) },
-		ExpiryCalculator: otter.ExpiryWriting[keyHash, entry](c.TTL),
+		ExpiryCalculator: expiry{otter.ExpiryWriting[keyHash, entry](c.TTL), c.TTL},
 		// Maintenance takes microseconds and runs on the caller, so no goroutine outlives Close.
 		Executor: func(f func()) { f() },
 		Logger:   &otter.NoopLogger{}, // otter logs failed refreshes, and we do not refresh
@@ -116,7 +131,7 @@ func Get[V any](ctx context.Context, c *Cache, kind Kind, key Key, compute func(
 	got, err := c.values.Get(ctx, key.hash, otter.LoaderFunc[keyHash, entry](func(ctx context.Context, _ keyHash) (entry, error) {
 		hit = false
 		v, bytes, err := compute(ctx)
-		return entry{v, bytes, kind, key.tenant, key.kb}, err
+		return entry{value: v, bytes: bytes, kind: kind, tenant: key.tenant, kb: key.kb}, err
 	}))
 	switch {
 	case !hit:

@@ -2,33 +2,32 @@ package cache
 
 import (
 	"encoding/binary"
-	"hash/maphash"
+	"math"
 	"sync"
 	"sync/atomic"
 )
 
 // Group is a set of values that are invalidated together. A nil Group caches nothing.
 type Group struct {
-	cache   *Cache
-	kind    Kind
-	tenant  string
-	kb      string
-	id      string // part of each key, so groups never share values
-	since   int    // dropSeq when the group was created
-	maxKeys int    // limit of len(keys)
-	pieces  *Group // nil if this group holds another group's pieces
+	cache    *Cache
+	kind     Kind
+	tenant   string
+	kb       string
+	id       string // part of each key, so groups never share values
+	since    int    // dropSeq when the group was created
+	maxKeys  int    // limit of len(keys)
+	maxBytes int64  // limit of bytes
+	sliding  bool   // see [entry]
 
 	mu    sync.Mutex
-	keys  []keyHash
+	keys  map[keyHash]int // sizes of the values that were put, including expired ones
+	bytes int64           // their sum
 	ended bool
 }
 
 // maxGroup bounds the keys that a group tracks. A group that exceeds it invalidates all its values
 // and starts over.
 const maxGroup = 4096
-
-// maxPieces is the same bound for a group's pieces.
-const maxPieces = 4 * maxGroup
 
 var lastGroupID atomic.Uint64
 
@@ -37,37 +36,12 @@ func (c *Cache) Group(kind Kind, tenant, kb string) *Group {
 	if c == nil {
 		return nil
 	}
-	g := c.group(kind, tenant, kb, maxGroup)
-	g.pieces = c.group(kind, tenant, kb, maxPieces)
-	return g
+	return &Group{cache: c, maxKeys: maxGroup, maxBytes: math.MaxInt64, kind: kind, tenant: tenant, kb: kb,
+		id: string(binary.AppendUvarint(nil, lastGroupID.Add(1))), since: c.dropSeq()}
 }
 
-// Pieces returns the group for the intermediate values that g's values are built from. It ends
-// with g. Its lookups count neither as hits nor as misses.
-func (g *Group) Pieces() *Group {
-	if g == nil {
-		return nil
-	}
-	return g.pieces
-}
-
-func (c *Cache) group(kind Kind, tenant, kb string, maxKeys int) *Group {
-	return &Group{cache: c, maxKeys: maxKeys, kind: kind, tenant: tenant, kb: kb, id: string(binary.AppendUvarint(nil, lastGroupID.Add(1))), since: c.dropSeq()}
-}
-
-// pieceSeeds seed the key hashes of pieces.
-var pieceSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
-
-// hashKey returns the cache key for parts. A search result has many pieces, and clients cannot
-// choose their names, so pieces use a faster hash combined with the group's id.
-func (g *Group) hashKey(parts []string) (key keyHash) {
-	if g.pieces == nil {
-		name := appendParts(make([]byte, 0, 128), parts)
-		binary.LittleEndian.PutUint64(key[:], maphash.Bytes(pieceSeeds[0], name))
-		binary.LittleEndian.PutUint64(key[8:], maphash.Bytes(pieceSeeds[1], name))
-		copy(key[16:], g.id)
-		return key
-	}
+// hashKey returns the cache key for parts.
+func (g *Group) hashKey(parts []string) keyHash {
 	return KeyOf(g.tenant, append(append(make([]string, 0, 8), "group", g.id), parts...)...).hash
 }
 
@@ -80,11 +54,9 @@ func Find[V any](g *Group, valid func(V) bool, parts ...string) (v V, ok bool) {
 		v, ok = k.value.(V)
 		ok = ok && valid(v)
 	}
-	switch {
-	case g.pieces == nil:
-	case ok:
+	if ok {
 		g.cache.hits[g.kind].Add(1)
-	default:
+	} else {
 		g.cache.misses[g.kind].Add(1)
 	}
 	return v, ok
@@ -98,18 +70,27 @@ func (g *Group) Put(value any, bytes int, parts ...string) {
 	key := g.hashKey(parts)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.put(key, value, bytes)
+}
+
+// put is [Group.Put] for a caller that holds mu.
+func (g *Group) put(key keyHash, value any, bytes int) {
 	if g.ended || g.cache.droppedSince(g.since, g.newEntry(nil, 0)) {
 		return
 	}
-	if len(g.keys) >= g.maxKeys {
+	if len(g.keys) >= g.maxKeys || g.bytes >= g.maxBytes {
 		g.invalidateAll()
 	}
-	g.keys = append(g.keys, key)
+	if g.keys == nil {
+		g.keys = make(map[keyHash]int)
+	}
+	g.bytes += int64(bytes - g.keys[key])
+	g.keys[key] = bytes
 	g.cache.values.Set(key, g.newEntry(value, bytes))
 }
 
 func (g *Group) newEntry(value any, bytes int) entry {
-	return entry{value, bytes, g.kind, g.tenant, g.kb}
+	return entry{value: value, bytes: bytes, kind: g.kind, sliding: g.sliding, tenant: g.tenant, kb: g.kb}
 }
 
 // Dropped reports whether a drop has matched the group since its creation. A dropped group caches
@@ -125,14 +106,21 @@ func (g *Group) End() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.pieces.End()
 	g.ended = true
 	g.invalidateAll()
 }
 
-func (g *Group) invalidateAll() {
-	for _, k := range g.keys {
-		g.cache.values.Invalidate(k)
+func (g *Group) invalidate(key keyHash) {
+	if bytes, ok := g.keys[key]; ok {
+		g.bytes -= int64(bytes)
+		delete(g.keys, key)
+		g.cache.values.Invalidate(key)
 	}
-	g.keys = nil
+}
+
+func (g *Group) invalidateAll() {
+	for key := range g.keys {
+		g.cache.values.Invalidate(key)
+	}
+	g.keys, g.bytes = nil, 0
 }

@@ -1,0 +1,70 @@
+package retrieval
+
+import (
+	"context"
+	"slices"
+
+	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// Searches of a busy index prefetch the chunks around their hits: a range of chunks costs less per chunk than
+// single ones, and most later searches then need no store at all.
+const (
+	prefetchBlocks      = 4    // per search, which bounds its delay
+	prefetchAfterOneIn  = 32   // prefetching begins when searches have read one chunk in this many
+	prefetchAfterMisses = 256  // and at least this many
+	expectedChunkBytes  = 1000 // in the cache
+)
+
+// loadTexts returns the chunks of a response, from the cache or the store.
+func (q *Query) loadTexts(ctx context.Context, refs []journal.ChunkRef) (map[journal.ChunkRef]*cachedChunk, error) {
+	rows := make(map[journal.ChunkRef]*cachedChunk, len(refs))
+	var missing []journal.ChunkRef
+	for _, ref := range refs {
+		if t := q.texts.find(ref); t != nil {
+			rows[ref] = t
+		} else {
+			missing = append(missing, ref)
+		}
+	}
+	if len(missing) == 0 {
+		return rows, nil
+	}
+	read, err := q.readChunks(ctx, missing)
+	if err != nil {
+		return nil, err
+	}
+	var blocks []cache.PieceKey
+	for ref, row := range read {
+		rows[ref] = &cachedChunk{Chunk: shownFields(row)}
+		q.texts.add(blockOf(ref), rows[ref])
+		if len(blocks) < prefetchBlocks && !slices.Contains(blocks, blockOf(ref)) {
+			blocks = append(blocks, blockOf(ref))
+		}
+	}
+	if c := q.texts.cache; c != nil && c.shouldPrefetch(len(read), q.wholeView().Stats().Chunks) && !q.request.GetAllowStale() {
+		q.prefetch(ctx, blocks)
+	}
+	return rows, nil
+}
+
+// shouldPrefetch counts the misses of a search. It reports whether the index is busy, and all of its chunks fit
+// the cache. They are prefetched at most once, so little is wasted if they expire unused.
+func (c *TextCache) shouldPrefetch(misses, chunks int) bool {
+	left := int64(chunks) - c.prefetched.Load()
+	return c.misses.Add(int64(misses)) >= int64(max(prefetchAfterMisses, chunks/prefetchAfterOneIn)) && left > 0 && c.blocks.HasRoom(left*expectedChunkBytes)
+}
+
+// prefetch caches whole blocks. The search does not depend on them, so an error only ends the prefetching.
+func (q *Query) prefetch(ctx context.Context, blocks []cache.PieceKey) {
+	for _, block := range blocks {
+		rows, err := q.searcher.Chunks.Chunks(ctx, q.scope, block.Owner, block.Number*blockChunks-1, blockChunks)
+		if err != nil {
+			q.texts.cache.prefetched.Add(blockChunks) // so that a damaged block is not read for ever
+			return
+		}
+		q.texts.cache.prefetched.Add(int64(len(rows)))
+		q.texts.add(block, packChunks(slices.DeleteFunc(rows, func(c journal.Chunk) bool { return c.Ordinal/blockChunks != block.Number }))...)
+	}
+}
