@@ -9,6 +9,14 @@ func newBitmap(n int) bitmap { return make(bitmap, (n+63)/64) }
 
 func (b bitmap) has(i uint32) bool { return b != nil && b[i>>6]&(1<<(i&63)) != 0 }
 
+// word returns the members from 64i to 64i+63 of a filter, for which nil means all.
+func (b bitmap) word(i int) uint64 {
+	if b == nil {
+		return ^uint64(0)
+	}
+	return b[i]
+}
+
 func (b bitmap) set(i uint32) { b[i>>6] |= 1 << (i & 63) }
 
 // setRange adds [from, to).

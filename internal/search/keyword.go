@@ -36,41 +36,6 @@ type namedDoc struct {
 	share float32
 }
 
-// accumulator holds a score for each chunk of a view, and lists the chunks that have one. So the
-// cost of selecting and clearing depends on the matches, not on the size of the index. All scores
-// are zero between uses.
-type accumulator struct {
-	scores  []float32
-	touched []uint32 // chunks with a score are touched[:n]; one longer than scores
-	n       int
-	near    []scoredChunk // buffer for [wordScores.contenders]
-	found   []candidate   // buffer for the candidates of a search
-}
-
-func (s *viewShared) accumulator(chunks int) *accumulator {
-	a, _ := s.scores.Get().(*accumulator)
-	if a == nil || cap(a.scores) < chunks {
-		size := chunks + chunks/4
-		a = &accumulator{scores: make([]float32, size), touched: make([]uint32, size+1)}
-	}
-	a.scores = a.scores[:chunks]
-	a.touched = a.touched[:chunks+1]
-	return a
-}
-
-// release zeroes the scores and returns the accumulator to the pool.
-func (s *viewShared) release(a *accumulator) {
-	if a.n > len(a.scores)/16 { // about one score in each CPU cache line
-		clear(a.scores)
-		a.n = 0
-	}
-	for _, c := range a.touched[:a.n] {
-		a.scores[c] = 0
-	}
-	a.n = 0
-	s.scores.Put(a)
-}
-
 // lookUp finds the posting lists of the words and their idf.
 func (v *View) lookUp(words []queryTerm) []wordTerm {
 	terms := make([]wordTerm, 0, len(words))
@@ -135,43 +100,38 @@ func maxBM25(terms []wordTerm) float64 {
 // highest score of that word in a text.
 const nameShare = 0.5
 
-// add raises the score of one chunk.
-func (a *accumulator) add(chunk uint32, score float32) {
-	if a.scores[chunk] == 0 {
-		a.touched[a.n] = chunk
-		a.n++
-	}
-	a.scores[chunk] += score
-}
-
 // scorer adds one posting list to the scores of a segment.
 type scorer struct {
-	into                   *accumulator
-	base                   uint32
-	lengths                []uint16 // of the segment's chunks
+	scores                 []float32
+	maxima                 []uint32
+	lengths                []uint16
 	weight, fixed, perTerm float32
 }
 
-// add is the inner loop of every keyword search. It decodes a batch of postings before it scores them, so that
-// no mispredicted branch interrupts the divisions.
-func (s scorer) add(list []byte) {
-	var batch [128]posting
-	for r := readPostings(list); r.left > 0; {
-		s.addBatch(r.nextBatch(batch[:]))
+// add is the inner loop of every keyword search. It is [postingReader] inlined, without a branch on
+// whether a frequency follows, which the CPU cannot predict.
+func (s *scorer) add(list []byte) {
+	data, scores, lengths, maxima := readPostings(list).data, s.scores, s.lengths[:len(s.scores)], s.maxima
+	weight, fixed, perTerm := s.weight, s.fixed, s.perTerm
+	for at, chunk := 0, -1; at < len(data); {
+		gap := int(data[at])
+		for shift := 7; data[at] >= 0x80; shift += 7 {
+			at++
+			gap += (int(data[at]) - 1) << (shift & 63)
+		}
+		more := gap & 1
+		at += more
+		extra := int(data[at]) & -more
+		for shift := 7; data[at] >= 0x80; shift += 7 {
+			at++
+			extra += (int(data[at]) - 1) << (shift & 63)
+		}
+		at, chunk = at+1, chunk+gap>>1+1
+		score := scores[chunk] + termScore(weight, float32(1+more+extra), fixed, perTerm, lengths[chunk])
+		scores[chunk] = score
+		block := uint(chunk) / blockChunks
+		maxima[block] = max(maxima[block], math.Float32bits(score))
 	}
-}
-
-func (s *scorer) addBatch(batch []posting) {
-	lengths, base, weight, fixed, perTerm := s.lengths, s.base, s.weight, s.fixed, s.perTerm
-	scores := s.into.scores[base:][:len(lengths)]
-	touched, found := s.into.touched, s.into.n
-	for _, p := range batch {
-		score := scores[p.chunk]
-		touched[found] = base + p.chunk
-		found += int((math.Float32bits(score) - 1) >> 31) // 1 if the score is zero
-		scores[p.chunk] = score + termScore(weight, float32(p.freq), fixed, perTerm, lengths[p.chunk])
-	}
-	s.into.n = found
 }
 
 // termScore returns what a word adds to the score of a chunk. The conversion keeps the compiler

@@ -8,7 +8,8 @@ import (
 )
 
 // MillionWords makes the lists that some words have by Zipf's law in a million chunks of about 110
-// words, without any text. It returns a search for the 100 best chunks by five of them.
+// words, without any text. It returns a search for the 100 best chunks by five of them, and by one that most
+// chunks have, like an article of a language whose stop words are not dropped.
 func MillionWords(b *testing.B) func(question int, skipping bool) {
 	const segments, chunks, words = 8, 125_000, 200
 	r := rand.New(rand.NewPCG(1, 1))
@@ -22,6 +23,9 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 		d.offsets, d.starts = []uint32{0}, []uint32{0}
 		for word := range words {
 			rank := 30 * math.Pow(3000, float64(word)/words) // those before are stop words
+			if word == 0 {
+				rank = 8
+			}
 			var having []uint32
 			for c := r.IntN(int(rank)); c < chunks; c += 1 + int(r.ExpFloat64()*rank/9) {
 				having = append(having, uint32(c))
@@ -38,12 +42,12 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 	}
 	v.layOut()
 	return func(question int, skipping bool) {
-		r, text := rand.New(rand.NewPCG(uint64(question%100), 2)), ""
+		r, text := rand.New(rand.NewPCG(uint64(question%100), 2)), "000 "
 		for range 5 {
 			text += fmt.Sprintf("%03d ", r.IntN(words))
 		}
-		w := v.scoreWords(v.lookUp(analyzeQuery(text, nil)), v.shared.accumulator(v.chunks), (&searchRun{view: v}).averageLength())
-		defer v.shared.release(w.sums)
+		w := v.scoreWords(v.lookUp(analyzeQuery(text, nil)), v.acquireAccumulator(), (&searchRun{view: v}).averageLength())
+		defer w.sums.release()
 		if !skipping {
 			w.read(b.Context(), len(w.unread))
 		}

@@ -166,8 +166,9 @@ func (r *searchRun) allowOnly(chunks []uint32) {
 	weight := idf(len(chunks), r.view.population()) * (bm25K1 + 1)
 	for _, c := range chunks {
 		at := r.view.segmentAt(c)
-		r.allowed[at].set(c - r.view.segs[at].base)
-		r.words.sums.add(c, float32(weight))
+		local := c - r.view.segs[at].base
+		r.allowed[at].set(local)
+		r.words.sums.add(at, local, local+1, float32(weight))
 	}
 	r.bound += weight
 	r.result.Plan.Allowed = len(chunks)

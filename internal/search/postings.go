@@ -64,36 +64,6 @@ func (r *postingReader) next() bool {
 	return true
 }
 
-type posting struct{ chunk, freq uint32 }
-
-// nextBatch decodes as many postings as fit into batch.
-func (r *postingReader) nextBatch(batch []posting) []posting {
-	batch = batch[:min(len(batch), r.left)]
-	for n := r.readShort(batch); n < len(batch); n += 1 + r.readShort(batch[n+1:]) {
-		r.next()
-		batch[n] = posting{chunk: uint32(r.chunk), freq: r.freq}
-	}
-	return batch
-}
-
-// readShort decodes postings while their numbers take one byte each, and returns how many. It does not
-// branch on whether a frequency follows, which the CPU cannot predict.
-func (r *postingReader) readShort(batch []posting) (n int) {
-	data, chunk, at := r.data, uint32(r.chunk), 0
-	for ; n < len(batch) && at+1 < len(data); n++ {
-		v := uint32(data[at])
-		more := v & 1
-		extra := uint32(data[at+1]) & -more
-		if v|extra >= 0x80 {
-			break
-		}
-		chunk, at = chunk+v>>1+1, at+1+int(more)
-		batch[n] = posting{chunk: chunk, freq: 1 + more + extra}
-	}
-	r.data, r.left, r.chunk = data[at:], r.left-n, int64(int32(chunk))
-	return n
-}
-
 // validPostings reports whether an untrusted list is well-formed, is not empty and refers only to
 // chunks below n.
 func validPostings(list []byte, n int) bool {

@@ -1,28 +1,32 @@
 package search
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 )
 
-func TestBatchesHaveThePostingsThatWereWritten_C5(t *testing.T) {
+func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 1))
-	sizes := []uint32{1, 1, 1, 2, 3, 63, 64, 65, 128, 129, 130, 20_000} // around the limits of one byte
-	for range 500 {
-		want := make([]posting, 1+r.IntN(40))
-		w, end := beginPostings(nil, len(want)), uint32(0)
-		for i := range want {
-			end += sizes[r.IntN(len(sizes))]
-			want[i] = posting{chunk: end - 1, freq: sizes[r.IntN(len(sizes))]}
-			w.add(want[i].chunk, want[i].freq)
+	sizes := []uint32{1, 1, 1, 2, 3, 63, 64, 65, 128, 129, 130, 8192, 8193, 16_385, 16_386} // around the limits of one and two bytes
+	for range 100 {
+		n := 1 + r.IntN(12)
+		w, want := beginPostings(nil, n), []float32(nil)
+		for range n {
+			frequency := sizes[r.IntN(len(sizes))]
+			want = append(want, make([]float32, sizes[r.IntN(len(sizes))]-1)...)
+			w.add(uint32(len(want)), frequency)
+			want = append(want, termScore(1, float32(frequency), 1e6, 0, 0))
 		}
-		var got []posting
-		for list := readPostings(w.out); list.left > 0; {
-			got = append(got, list.nextBatch(make([]posting, 1+r.IntN(9)))...)
+		s := scorer{scores: make([]float32, len(want)), lengths: make([]uint16, len(want)), maxima: make([]uint32, len(want)/blockChunks+1), weight: 1, fixed: 1e6}
+		if s.add(w.out); !slices.Equal(s.scores, want) {
+			t.Fatalf("the scores of the list %v differ", w.out)
 		}
-		if !slices.Equal(got, want) {
-			t.Fatalf("got %v, want %v", got, want)
+		for from := 0; from < len(want); from += blockChunks {
+			if got, want := math.Float32frombits(s.maxima[from/blockChunks]), slices.Max(want[from:min(len(want), from+blockChunks)]); got != want {
+				t.Fatalf("the block at %d has the maximum %v, want %v", from, got, want)
+			}
 		}
 	}
 }

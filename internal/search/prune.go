@@ -9,7 +9,7 @@ import (
 )
 
 // lookupCost is the cost of looking up one chunk in a list, in postings read.
-const lookupCost = 24
+const lookupCost = 48
 
 // roundingSlack widens bounds by more than the rounding error of float32 sums.
 const roundingSlack = 1.001
@@ -24,8 +24,7 @@ type wordScores struct {
 	sums           *accumulator // of the words that were read
 	unread         []unreadWord
 	fixed, perTerm float32
-	postings       int     // read so far
-	floor          float32 // the last result of contenders; sums only grow, so the next one is no lower
+	postings       int // read so far
 }
 
 type unreadWord struct {
@@ -51,10 +50,8 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average float64) 
 			u.postings += postingCount(l.list)
 		}
 		for _, n := range terms[i].named {
-			s := &v.segs[n.seg]
-			for c := s.seg.docStart[n.doc]; c < s.seg.docStart[n.doc+1]; c++ {
-				sums.add(s.base+c, u.weight*n.share*nameShare)
-			}
+			starts := v.segs[n.seg].seg.docStart
+			sums.add(n.seg, starts[n.doc], starts[n.doc+1], u.weight*n.share*nameShare)
 		}
 	}
 	slices.SortStableFunc(w.unread, func(a, b unreadWord) int { return cmp.Compare(b.weight, a.weight) })
@@ -64,9 +61,9 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average float64) 
 	return w
 }
 
-func (w *wordScores) scorer(u *unreadWord, l *wordList) scorer {
-	s := &w.view.segs[l.seg]
-	return scorer{into: w.sums, base: s.base, lengths: s.seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
+func (w *wordScores) scorer(u *unreadWord, l *wordList) *scorer {
+	scores, maxima := w.sums.segment(l.seg)
+	return &scorer{scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
 }
 
 // read adds the next n words to the sums.
@@ -87,75 +84,49 @@ func (w *wordScores) read(ctx context.Context, n int) error {
 
 // best returns the limit best chunks that are allowed and have a score, in no order.
 func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]scoredChunk, error) {
-	w.floor = 0
 	for len(w.unread) > 0 {
-		if w.maySkip(allowed, limit) {
-			return w.bestByLookups(allowed, limit), nil
+		if near, floor := w.contenders(allowed, limit); near != nil {
+			return w.bestByLookups(near, floor, limit), nil
 		}
 		if err := w.read(ctx, 1); err != nil {
 			return nil, err
 		}
 	}
-	near, floor := w.contenders(w.sums.touched[:w.sums.n], allowed, limit, 0)
+	near, floor := w.sums.top(allowed, limit)
 	return w.view.cutAt(near, floor, limit), nil
 }
 
-// maySkip reports whether no unscored chunk can reach the top, and lookups seem faster than
-// reading on. The check is cheap compared with reading the next list. The best chunks of the
-// rarest words give a lower bound for the top scores, and a sample estimates how many chunks are
-// close to it.
-func (w *wordScores) maySkip(allowed []bitmap, limit int) bool {
-	const samples = 128
-	next, a := &w.unread[0], w.sums
-	if next.postings < limit*lookupCost {
-		return false
+// contenders returns the chunks that the unread words could lift into the top, and a lower bound of the
+// top scores. It returns none if a chunk without a score could get there, or if reading on seems faster.
+func (w *wordScores) contenders(allowed []bitmap, limit int) (near []scoredChunk, floor float32) {
+	const perBlock = 2 // contenders to expect in a block that has one
+	next := &w.unread[0]
+	affordable := next.postings / lookupCost
+	if affordable < perBlock*limit {
+		return nil, 0
 	}
-	_, floor := w.contenders(a.touched[:min(a.n, next.postings/8)], allowed, limit, 0)
-	if next.maxRemaining*roundingSlack >= floor {
-		return false
+	blocks := w.sums.histogram(allowed)
+	if least := blocks.threshold(limit) - next.maxRemaining; least <= 0 || perBlock*blocks.countFrom(least) > affordable {
+		return nil, 0
 	}
-	near, step := 0, 1+a.n/samples
-	for i := step / 2; i < a.n; i += step {
-		if a.scores[a.touched[i]]+next.maxRemaining >= floor {
-			near += step
-		}
+	_, floor = w.sums.top(allowed, limit)
+	least := floor/roundingSlack - next.maxRemaining
+	if least <= 0 {
+		return nil, 0
 	}
-	return near*lookupCost <= next.postings
+	if near = w.sums.collect(allowed, least); len(near) > affordable {
+		return nil, 0
+	}
+	return near, floor
 }
 
-func (w *wordScores) bestByLookups(allowed []bitmap, limit int) []scoredChunk {
-	near, floor := w.contenders(w.sums.touched[:w.sums.n], allowed, limit, w.unread[0].maxRemaining)
+func (w *wordScores) bestByLookups(near []scoredChunk, floor float32, limit int) []scoredChunk {
 	top := newScoreHeap(limit, floor)
 	for i := range near {
 		near[i].score = w.scoreIfAbove(near[i].chunk, top.floor())
 		top.offer(near[i].score)
 	}
 	return w.view.cutAt(near, top.floor(), limit)
-}
-
-// contenders returns the lowest of the limit best sums of allowed chunks, but at least w.floor.
-// It also returns the chunks that could reach that floor by gaining more. They are valid until the
-// next call.
-func (w *wordScores) contenders(chunks []uint32, allowed []bitmap, limit int, more float32) (near []scoredChunk, floor float32) {
-	v, a, top := w.view, w.sums, newScoreHeap(limit, w.floor)
-	near, least := a.near[:0], max(0, w.floor/roundingSlack-more)
-	at := 0 // segment of the previous chunk: lists are ordered by segment
-	for _, c := range chunks {
-		score := a.scores[c]
-		if score <= least {
-			continue
-		}
-		if s := &v.segs[at]; c < s.base || int(c-s.base) >= s.seg.Chunks() {
-			at = v.segmentAt(c)
-		}
-		if allowed[at] == nil || allowed[at].has(c-v.segs[at].base) {
-			near = append(near, scoredChunk{score: score, chunk: c})
-			top.offer(score)
-			least = max(0, top.floor()/roundingSlack-more)
-		}
-	}
-	a.near, w.floor = near, top.floor()
-	return slices.DeleteFunc(near, func(s scoredChunk) bool { return s.score <= least }), top.floor()
 }
 
 // score returns the score of any chunk.

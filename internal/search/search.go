@@ -68,12 +68,12 @@ type candidate struct {
 
 // execute runs the search with a pooled accumulator. After a panic that may hold stray scores, and is not reused.
 func (r *searchRun) execute(ctx context.Context) error {
-	sums := r.view.shared.accumulator(r.view.chunks)
+	sums := r.view.acquireAccumulator()
 	r.found = sums.found
 	err := r.runSteps(ctx, sums)
 	clear(r.found) // they point into segments
 	sums.found = r.found[:0]
-	r.view.shared.release(sums)
+	sums.release()
 	return err
 }
 

@@ -57,7 +57,7 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
 		terms := v.lookUp(analyzeQuery(question, nil))
 		average := (&searchRun{view: v}).averageLength()
-		all, some := v.scoreWords(terms, v.shared.accumulator(v.chunks), average), v.scoreWords(terms, v.shared.accumulator(v.chunks), average)
+		all, some := v.scoreWords(terms, v.acquireAccumulator(), average), v.scoreWords(terms, v.acquireAccumulator(), average)
 		if err := all.read(t.Context(), len(terms)); err != nil {
 			t.Fatal(err)
 		}

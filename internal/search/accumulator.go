@@ -1,0 +1,161 @@
+package search
+
+import (
+	"math"
+	"math/bits"
+)
+
+// blockChunks is the number of chunks in a block, and of bits in a word of a [bitmap].
+const blockChunks = 64
+
+// accumulator holds a keyword score for each chunk of a view, and the highest score of each block
+// of chunks. Selecting and clearing read only the blocks that matter. All scores are zero between uses.
+type accumulator struct {
+	view   *View
+	scores []float32
+	maxima []uint32      // float bits, which are ordered like the scores; see [accumulator.segment]
+	near   []scoredChunk // buffer for [accumulator.collect]
+	found  []candidate   // buffer for the candidates of a search
+}
+
+// acquireAccumulator returns a pooled accumulator for the view.
+func (v *View) acquireAccumulator() *accumulator {
+	a, _ := v.shared.scores.Get().(*accumulator)
+	if a == nil {
+		a = new(accumulator)
+	}
+	a.view, a.scores, a.maxima = v, resize(a.scores, v.chunks), resize(a.maxima, v.chunks/blockChunks+len(v.segs))
+	return a
+}
+
+// resize returns n zeros, in the buffer of zeros if it is large enough. A new buffer leaves room for a growing index.
+func resize[T any](zeros []T, n int) []T {
+	if cap(zeros) < n {
+		return make([]T, n, n+n/4)
+	}
+	return zeros[:n]
+}
+
+// release zeroes the scores and returns the accumulator to the pool.
+func (a *accumulator) release() {
+	for seg := range a.view.segs {
+		scores, maxima := a.segment(seg)
+		for block, highest := range maxima {
+			if highest != 0 {
+				clear(scores[block*blockChunks : min(len(scores), (block+1)*blockChunks)])
+			}
+		}
+	}
+	clear(a.maxima)
+	shared := a.view.shared
+	a.view = nil
+	shared.scores.Put(a)
+}
+
+// segment returns the scores and block maxima of a segment. Its first chunk begins a block, so that
+// blocks correspond to the words of its bitmaps.
+func (a *accumulator) segment(seg int) (scores []float32, maxima []uint32) {
+	base, n := int(a.view.segs[seg].base), a.view.segs[seg].seg.Chunks()
+	return a.scores[base:][:n], a.maxima[base/blockChunks+seg:][:(n+blockChunks-1)/blockChunks]
+}
+
+// add raises the scores of the chunks [from, to) of a segment.
+func (a *accumulator) add(seg int, from, to uint32, score float32) {
+	scores, maxima := a.segment(seg)
+	for c := from; c < to; c++ {
+		scores[c] += score
+		maxima[c/blockChunks] = max(maxima[c/blockChunks], math.Float32bits(scores[c]))
+	}
+}
+
+// collect returns the allowed chunks that have a score of at least least. They are valid until the next call.
+func (a *accumulator) collect(allowed []bitmap, least float32) []scoredChunk {
+	near, floor := a.near[:0], math.Float32bits(max(least, math.SmallestNonzeroFloat32))
+	for seg := range a.view.segs {
+		scores, maxima := a.segment(seg)
+		for block, highest := range maxima {
+			if highest < floor {
+				continue
+			}
+			first := block * blockChunks
+			found := atLeast(scores[first:min(len(scores), first+blockChunks)], floor, allowed[seg].word(block))
+			for ; found != 0; found &= found - 1 {
+				c := first + bits.TrailingZeros64(found)
+				near = append(near, scoredChunk{score: scores[c], chunk: a.view.segs[seg].base + uint32(c)})
+			}
+		}
+	}
+	a.near = near
+	return near
+}
+
+// atLeast returns the bits of mask whose scores reach floor. It does not branch on a score.
+func atLeast(scores []float32, floor uint32, mask uint64) (found uint64) {
+	if mask == 0 {
+		return 0
+	}
+	for i := len(scores) - 1; i >= 0; i-- {
+		found = found<<1 | uint64((floor-1-math.Float32bits(scores[i]))>>31)
+	}
+	return found & mask
+}
+
+// top returns the allowed chunks with the limit highest scores and some below them, and the lowest of
+// those limit scores. That floor is 0 if fewer chunks have a score.
+func (a *accumulator) top(allowed []bitmap, limit int) (near []scoredChunk, floor float32) {
+	blocks := a.histogram(allowed)
+	for n := limit; ; n *= 4 { // one round, unless a filter excludes the best chunks of the best blocks
+		least := blocks.threshold(n)
+		if near = a.collect(allowed, least); len(near) < limit && least > 0 {
+			continue
+		}
+		top := newScoreHeap(limit, least)
+		for i := range near {
+			top.offer(near[i].score)
+		}
+		return near, top.floor()
+	}
+}
+
+// histogram counts the maxima of the blocks that have an allowed chunk.
+func (a *accumulator) histogram(allowed []bitmap) (h scoreHistogram) {
+	for seg := range a.view.segs {
+		_, maxima := a.segment(seg)
+		for block, highest := range maxima {
+			if allowed[seg].word(block) != 0 {
+				h[bucketOf(highest)]++
+			}
+		}
+	}
+	return h
+}
+
+// scoreHistogram counts scores in 16 buckets for each power of two from 1/256 to 256.
+type scoreHistogram [256]int32
+
+const (
+	bucketShift = 19             // leaves the exponent and four bits of the fraction
+	firstBucket = (127 - 8) << 4 // those bits of 1/256
+)
+
+func bucketOf(scoreBits uint32) uint8 {
+	return uint8(min(max(scoreBits>>bucketShift, firstBucket)-firstBucket, math.MaxUint8))
+}
+
+// threshold returns a score that at least n of the counted ones reach, or 0.
+func (h *scoreHistogram) threshold(n int) float32 {
+	for bucket := len(h) - 1; bucket > 0; bucket-- {
+		if n -= int(h[bucket]); n <= 0 {
+			return math.Float32frombits(uint32(firstBucket+bucket) << bucketShift)
+		}
+	}
+	return 0
+}
+
+// countFrom returns about how many of the counted scores reach a positive score.
+func (h *scoreHistogram) countFrom(score float32) (n int) {
+	for _, count := range h[bucketOf(math.Float32bits(score)):] {
+		n += int(count)
+	}
+	return n
+}
