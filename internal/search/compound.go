@@ -34,7 +34,7 @@ func (t *tokenizer) scanWord(text string, start int) int {
 	}
 	if t.filter != nil && isASCII(text[start:end]) {
 		for i, p := range t.parts {
-			t.parts[i].filtered = t.filter.rejectsStart(text[p.start:p.end])
+			t.parts[i].filtered = !p.digits && !t.filter.mayBegin(text[p.start:]) // v1.2 has the token 1.2
 		}
 	}
 	if len(t.parts) == 1 {

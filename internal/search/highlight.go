@@ -160,7 +160,7 @@ type wordMatcher struct {
 }
 
 func (h *Highlighter) newWordMatcher(words []queryTerm, language string) *wordMatcher {
-	w := &wordMatcher{forms: make(map[string]int, 2*len(words)), prefixes: make(map[string]int), seen: make(map[string]int),
+	w := &wordMatcher{forms: make(map[string]int, 2*len(words)), prefixes: make(map[string]int), seen: make(map[string]int, 4*len(words)),
 		filter: newPrefixFilter(language), stemmer: newStemmer(language)}
 	for i, q := range words { // first, so that a term that is also a word's own form belongs to that word
 		for _, term := range h.expansions[q.word] {

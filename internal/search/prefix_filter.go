@@ -4,30 +4,19 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/search/english"
 )
 
-// englishEnding is how many final letters of an English stem may differ from the word: dying has
-// the stem die.
-const englishEnding = 2
-
 // prefixFilter rejects, by their first letters, words of a text that cannot match the query. Most
-// words do not match, and stemming them all would cost more than the search. The filter relies on
-// stemmers changing only the end of a word, and passes every word that it is unsure about.
+// words do not match, and tokenizing and stemming them all would cost more than the search. The filter
+// relies on stemmers changing only the end of a word, and passes every word that it is unsure about.
 type prefixFilter struct {
 	passAll  bool // all words pass
 	english  bool
-	latin    [utf8.RuneSelf]bool // first letters and digits
-	cyrillic ['я' - 'а' + 1]bool
-	second   [26]uint32     // by first letter, a bit for each second one
-	stems    []string       // without their English endings
-	prefixes []maskedPrefix // parallel to stems
-}
-
-// maskedPrefix is the first bytes of a word, at most eight, and a mask that selects them.
-type maskedPrefix struct{ bytes, mask uint64 }
-
-func newMaskedPrefix(stem string) maskedPrefix {
-	return maskedPrefix{prefixKey(stem), ^(^uint64(0) >> (8 * len(stem)))}
+	cyrillic ['я' - 'а' + 1]bool   // first letters
+	second   [utf8.RuneSelf]uint32 // by first character in either case, a bit for the low five bits of each second one
+	prefixes []string              // an ASCII word must begin with one of these
 }
 
 func newPrefixFilter(language string) prefixFilter {
@@ -37,53 +26,112 @@ func newPrefixFilter(language string) prefixFilter {
 
 // add makes the filter pass the words that may produce an index term.
 func (s *prefixFilter) add(term string) {
-	term = strings.TrimLeft(term, string(markFolded)+string(markExact))
+	term = strings.TrimLeft(term, string(markFolded)+string(markExact)+string(markName))
 	switch first, _ := utf8.DecodeRuneInString(term); {
 	case first < utf8.RuneSelf:
-		s.latin[first] = true
-		stem := term[:max(1, len(term)-englishEnding)]
-		if !slices.Contains(s.stems, stem) {
-			s.stems, s.prefixes = append(s.stems, stem), append(s.prefixes, newMaskedPrefix(stem))
+		prefix, second := term[:1], ^uint32(0)
+		if s.english {
+			prefix = english.WordPrefix(term)
 		}
-		switch letter := stem[0] - 'a'; {
-		case letter >= 26:
-		case s.english && len(stem) > 1:
-			s.second[letter] |= 1 << (stem[1] - 'a')
-		default:
-			s.second[letter] = 1<<26 - 1
+		if len(prefix) > 1 {
+			second = 1 << (prefix[1] & 31)
+		}
+		if s.second[first] |= second; first >= 'a' && first <= 'z' {
+			s.second[first-'a'+'A'] |= second
+		}
+		if !slices.Contains(s.prefixes, prefix) {
+			s.prefixes = append(s.prefixes, prefix)
 		}
 	case first >= 'а' && first <= 'я':
 		s.cyrillic[first-'а'] = true
 	}
 }
 
-// matchesFirstTwo reports whether an ASCII lower-case word may pass, judged by its first two letters.
-func (s *prefixFilter) matchesFirstTwo(first, second byte) bool {
-	return s == nil || s.passAll || s.second[first-'a']>>(second-'a')&1 != 0
+// skip returns where the tokenizer must resume to find the next token that may pass, and how far it must
+// then read before it skips again. from is the tokenizer's position.
+func (s *prefixFilter) skip(text string, from int) (resume, until int) {
+	if s == nil || s.passAll {
+		return from, len(text)
+	}
+	at := s.findStart(text, from)
+	if at == len(text) {
+		return at, at
+	}
+	return fieldStart(text, from, at), at + 1
 }
 
-// matchesPrefix reports whether the simple word at the start of text may pass. The word has passed
-// matchesFirstTwo.
-func (s *prefixFilter) matchesPrefix(text string) bool {
-	if s == nil || !s.english || len(text) < 8 {
-		return true
+// findStart returns the first position at which a token that passes may begin, or the end of text. In ASCII
+// text a token begins anywhere but at a lower-case letter that follows a letter, unless a long word was cut.
+func (s *prefixFilter) findStart(text string, at int) int {
+	for word := at; at < len(text); {
+		switch c := text[at]; {
+		case c >= utf8.RuneSelf:
+			return at
+		case asciiClass[c] == classBreak:
+			at++
+			word = at
+		case s.matchesFirstTwo(text[at:]) && s.matchesPrefix(text[at:]):
+			return at
+		case isDigit(c):
+			at++
+		default:
+			if at = skipLowercase(text, at+1); at-word > maxTokenRunes {
+				return word
+			}
+		}
 	}
-	word := prefixKey(text[:8]) | 0x20<<56 // its first letter may be a capital
-	for _, h := range s.prefixes {
-		if word&h.mask == h.bytes {
+	return at
+}
+
+// fieldStart returns the position after the last white space in text[from:at] that no compound spans, or from.
+func fieldStart(text string, from, at int) int {
+	for ; at > from; at-- {
+		if c := text[at-1]; c != ' ' && c != '\n' {
+			continue
+		}
+		end := at - 1
+		for end > from && text[end-1] <= ' ' {
+			end--
+		}
+		if end == from || text[end-1] != '-' {
+			return at
+		}
+		at = end
+	}
+	return from
+}
+
+// mayBegin reports whether a token that begins with the ASCII letter or digit at the start of text may pass.
+func (s *prefixFilter) mayBegin(text string) bool {
+	return s.passAll || s.matchesFirstTwo(text) && s.matchesPrefix(text)
+}
+
+// matchesFirstTwo is a quick test that most words fail.
+func (s *prefixFilter) matchesFirstTwo(text string) bool {
+	second := s.second[text[0]&0x7f]
+	if len(text) > 1 && text[1]-'a' < 26 {
+		second &= 1 << (text[1] & 31)
+	}
+	return second != 0
+}
+
+// matchesPrefix compares text with the prefixes up to the first character that a compound may drop.
+func (s *prefixFilter) matchesPrefix(text string) bool {
+	for _, prefix := range s.prefixes {
+		n := 0
+		for n < len(prefix) && n < len(text) && text[n]|0x20 == prefix[n] {
+			n++
+		}
+		switch {
+		case n == len(prefix):
+			return true
+		case n == 0 || n == len(text):
+		case text[n] == ' ' && !isDigit(text[n-1]): // only a number is joined with the next word
+		case text[n] >= utf8.RuneSelf || asciiClass[text[n]] == classBreak:
 			return true
 		}
 	}
 	return false
-}
-
-// rejectsStart reports whether no ASCII word that begins with these characters passes.
-func (s *prefixFilter) rejectsStart(start string) bool {
-	if len(start) < 2 {
-		return false
-	}
-	first, second := start[0]|0x20, start[1]|0x20
-	return first-'a' < 26 && second-'a' < 26 && !s.matchesFirstTwo(first, second)
 }
 
 // passes reports whether the text of a token may match the query.
@@ -95,15 +143,13 @@ func (s *prefixFilter) passes(word []byte) bool {
 		return s.cyrillic[first-'а']
 	case first >= utf8.RuneSelf || asciiClass[first] == classBreak:
 		return true
-	case !s.latin[first]:
+	case s.second[first] == 0:
 		return false
-	case !s.english || !isASCII(string(word)):
-		return true
 	}
-	for _, stem := range s.stems {
-		if len(word) >= len(stem) && string(word[:len(stem)]) == stem {
+	for _, prefix := range s.prefixes {
+		if len(word) >= len(prefix) && string(word[:len(prefix)]) == prefix {
 			return true
 		}
 	}
-	return false
+	return !isASCII(string(word))
 }

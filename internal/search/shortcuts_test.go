@@ -165,10 +165,9 @@ func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 		}
 		st := newStemmer(language)
 		words := tokenizer{emit: func(word token) {
-			simple := word.text[0]-'a' < 26 && simpleWordEnd(string(word.text), 0) > 0
 			for _, term := range st.terms(string(word.text), word.stem) {
 				s := newPrefixFilter(language)
-				if s.add(term); !s.passes(word.text) || simple && (!s.matchesFirstTwo(word.text[0], word.text[1]) || !s.matchesPrefix(string(word.text)+" and more")) {
+				if s.add(term); !s.passes(word.text) || word.text[0]-'a' < 26 && isASCII(string(word.text)) && !s.mayBegin(string(word.text)+" and more") {
 					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.text, term)
 				}
 			}

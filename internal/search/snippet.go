@@ -50,16 +50,19 @@ type snippet struct {
 	narrow  bool    // each byte is one letter wide
 }
 
-func (s *snippet) width(start, end int) int {
-	if s.narrow {
-		return end - start
-	}
-	return width(s.text[start:end])
+// isShort reports whether a range fits a snippet. No character is wider than it is long.
+func (s *snippet) isShort(start, end int) bool {
+	return end-start <= SnippetWidth || !s.narrow && width(s.text[start:end]) <= SnippetWidth
 }
 
 func (s *snippet) split() {
+	if trimmed := strings.TrimSpace(s.text); trimmed != "" && len(trimmed) <= SnippetWidth { // all sentences fit
+		start := strings.Index(s.text, trimmed)
+		s.parts = append(s.parts, Range{start, start + len(trimmed)})
+		return
+	}
 	chunk.Sentences(s.text, func(start, end int) {
-		if s.width(start, end) <= SnippetWidth {
+		if s.isShort(start, end) {
 			s.parts = append(s.parts, Range{start, end})
 			return
 		}
@@ -73,7 +76,7 @@ func (s *snippet) split() {
 }
 
 func (s *snippet) fits(first, last int) bool {
-	return s.width(s.parts[first].Start, s.parts[last].End) <= SnippetWidth
+	return s.isShort(s.parts[first].Start, s.parts[last].End)
 }
 
 // best returns the range of consecutive parts that fits and matches the query best. Ties go to the
@@ -85,8 +88,11 @@ func (s *snippet) best() (first, last int) {
 		for next < len(s.matches) && s.matches[next].Start < s.parts[i].Start {
 			next++
 		}
+		if next == len(s.matches) || s.matches[next].Start >= s.parts[i].End {
+			continue // a later range is shorter and has the same matches
+		}
 		seen, sum, at := make([]int, 0, 16), 0.0, next
-		for j := i; j < len(s.parts) && (j == i || s.fits(i, j)); j++ {
+		for j := i; j < len(s.parts) && (j == i || at < len(s.matches) && s.fits(i, j)); j++ {
 			for ; at < len(s.matches) && s.matches[at].Start < s.parts[j].End; at++ {
 				if m := &s.matches[at]; !slices.Contains(seen, m.word) {
 					seen = append(seen, m.word)

@@ -110,12 +110,14 @@ func isInvisible(r rune) bool {
 
 // run reads all of text.
 func (t *tokenizer) run(text string) {
-	for i := 0; i < len(text); {
-		if letter := text[i] | 0x20; letter-'a' < 26 {
+	for i, until := 0, 0; i < len(text); {
+		if i >= until {
+			i, until = t.filter.skip(text, i)
+			continue
+		}
+		if (text[i]|0x20)-'a' < 26 {
 			if end := simpleWordEnd(text, i); end > 0 {
-				if t.filter.matchesFirstTwo(letter, text[i+1]) && t.filter.matchesPrefix(text[i:]) {
-					t.emitSpan(text, i, end, token{stem: true, counted: true})
-				}
+				t.emitSpan(text, i, end, token{stem: true, counted: true})
 				i = end + 1 // also skip the delimiter
 				continue
 			}

@@ -232,9 +232,12 @@ func (r *searchRun) inflectionsNear(word string) (found []string) {
 
 // appendInflections appends the visible words of a segment that have a stem and resemble typed.
 func (r *searchRun) appendInflections(found []string, seg int, stem string, s *stemmer, typed string) []string {
-	const maxEdits = 4 // the typo and an ending
+	const (
+		maxEdits    = 4 // the typo and an ending
+		stemmedTail = 2 // final letters of a stem that may differ from the word
+	)
 	d := &r.view.segs[seg].seg.terms
-	prefix := cutText(stem, len(stem)-englishEnding)
+	prefix := cutText(stem, len(stem)-stemmedTail)
 	for at, rest := range d.withPrefix(string(markSpelling) + prefix) {
 		word := prefix + string(rest)
 		if s.stem(word) == stem && editDistance(typed, word) <= maxEdits && r.isSpellingVisible(seg, d.list(at)) {

@@ -73,10 +73,11 @@ var plainBytes = func() (plain [256]bool) {
 	return plain
 }()
 
-// skipPlain moves over plain bytes, but not over the spaces at their end.
+// skipPlain moves over plain bytes, but not over the spaces at their end. Directly before a letter or digit, a
+// line break or a full stop is plain too.
 func skipPlain(text string, from int) int {
 	i := from
-	for i < len(text) && plainBytes[text[i]] {
+	for i < len(text) && (plainBytes[text[i]] || (text[i] == '\n' || text[i] == '.') && i+1 < len(text) && isAlphanumeric(text[i+1])) {
 		i++
 	}
 	for i > from && text[i-1] == ' ' {
@@ -84,6 +85,8 @@ func skipPlain(text string, from int) int {
 	}
 	return i
 }
+
+func isAlphanumeric(c byte) bool { return (c|0x20)-'a' < 26 || c-'0' < 10 }
 
 // skipSpace returns where the white space at at.start ends and whether it holds
 // a blank line.

@@ -37,6 +37,19 @@ func Stem(text string) (string, bool) {
 	return w.result(text), true
 }
 
+// WordPrefix returns the letters that all words with a stem begin with. Stemming can replace the last
+// letter or two: hoping has the stem hope, and dying die.
+func WordPrefix(stem string) string {
+	n := len(stem)
+	switch {
+	case strings.HasSuffix(stem, "ie"), strings.HasSuffix(stem, "ble"):
+		n -= 2
+	case strings.HasSuffix(stem, "e"), strings.HasSuffix(stem, "i"), strings.HasSuffix(stem, "y"), strings.HasSuffix(stem, "bl"):
+		n--
+	}
+	return stem[:max(n, min(1, len(stem)))]
+}
+
 func irregular(text string) (string, bool) {
 	switch text {
 	case "andes", "atlas", "bias", "cosmos", "howe", "news", "sky":

@@ -23,6 +23,9 @@ func agree(t *testing.T, word string) {
 	if got, ok := english.Stem(word); ok != plain || ok && got != library(word) {
 		t.Fatalf("%q gives %q, %v; the library %q", word, got, ok, library(word))
 	}
+	if prefix := english.WordPrefix(library(word)); plain && !strings.HasPrefix(word, prefix) {
+		t.Fatalf("%q does not begin with %q, the prefix of its stem", word, prefix)
+	}
 }
 
 // Stored indexes have the library's stems.
