@@ -180,49 +180,46 @@ func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, 
 }
 
 // decodeVectors decodes a response in the service's format, in the order of the texts.
-func (c *RemoteConfig) decodeVectors(data []byte, f requestVariant) ([]jsonVector, error) {
+func (c *RemoteConfig) decodeVectors(data []byte, f requestVariant) ([][]float32, error) {
 	switch {
 	case f.native && c.Service == TEI:
-		var vectors []jsonVector
-		err := json.Unmarshal(data, &vectors)
-		return vectors, err
+		var response []vectorRef
+		vectors, err := unmarshalVectors(data, &response)
+		return vectors.resolve(response), err
 	case f.native:
-		var response struct{ Embeddings []jsonVector }
-		err := json.Unmarshal(data, &response)
-		return response.Embeddings, err
+		var response struct{ Embeddings []vectorRef }
+		vectors, err := unmarshalVectors(data, &response)
+		return vectors.resolve(response.Embeddings), err
 	case c.Service == Cohere:
-		var response struct{ Embeddings struct{ Float []jsonVector } }
-		err := json.Unmarshal(data, &response)
-		return response.Embeddings.Float, err
+		var response struct{ Embeddings struct{ Float []vectorRef } }
+		vectors, err := unmarshalVectors(data, &response)
+		return vectors.resolve(response.Embeddings.Float), err
 	}
 	var response struct {
 		Data []struct {
 			Index     int
-			Embedding jsonVector
+			Embedding vectorRef
 		}
 	}
-	if err := json.Unmarshal(data, &response); err != nil {
+	vectors, err := unmarshalVectors(data, &response)
+	if err != nil {
 		return nil, err
 	}
-	out := make([]jsonVector, len(response.Data))
+	refs := make([]vectorRef, len(response.Data))
 	for _, item := range response.Data {
-		if item.Index < 0 || item.Index >= len(out) || out[item.Index] != nil {
+		if item.Index < 0 || item.Index >= len(refs) || refs[item.Index] != nil {
 			return nil, fmt.Errorf("index %d is out of range or duplicated", item.Index)
 		}
-		out[item.Index] = item.Embedding
+		refs[item.Index] = item.Embedding
 	}
-	return out, nil
+	return vectors.resolve(refs), nil
 }
 
 // vectors reads n vectors of one length, in the order of the texts.
 func (c *RemoteConfig) vectors(data []byte, n int, f requestVariant) ([][]float32, error) {
-	decoded, err := c.decodeVectors(data, f)
+	out, err := c.decodeVectors(data, f)
 	if err != nil {
 		return nil, err
-	}
-	out := make([][]float32, len(decoded))
-	for i, v := range decoded {
-		out[i] = v
 	}
 	if len(out) != n {
 		return nil, fmt.Errorf("%d vectors for %d texts", len(out), n)
