@@ -55,7 +55,7 @@ type Matrix struct {
 
 // Exact returns the kernel without int8 products, as a reference for comparison.
 func (k Kernel) Exact() Kernel {
-	k.blocks = nil
+	k.blocks, k.groups = nil, nil
 	return k
 }
 
@@ -115,6 +115,13 @@ func (k Kernel) Apply(rows int, a []float32, m *Matrix, c []float32, ldc int, s 
 		k.MultiplyAddRounded(rows, a, m.lda, m.Bytes, c, ldc, s)
 		return
 	}
+	if k.groups != nil {
+		for len(s.ones) < m.Cols {
+			s.ones = append(s.ones, 1)
+		}
+		k.groups.apply(rows, a, m, output{c: c, ldc: ldc, addend: c, ldAddend: ldc, scale: s.ones}, s)
+		return
+	}
 	for first, parts := 0, (rows+cachedRows-1)/cachedRows; parts > 0; parts-- {
 		n := (rows - first) / parts
 		maybeYield(rows, 0)
@@ -123,6 +130,20 @@ func (k Kernel) Apply(rows int, a []float32, m *Matrix, c []float32, ldc int, s 
 			k.blocks.column(n, s.blocks, len(m.grains), m.panels[col*m.Rows:][:blockCols*m.Rows], c[first*ldc+col:], ldc)
 		}
 		first += n
+	}
+}
+
+// ApplyAffine sets c to a·m·scale + bias, with a factor and a bias for each column. c has m.Cols columns, and it
+// and a must extend to [Kernel.ApplyRows] rows.
+func (k Kernel) ApplyAffine(rows int, a []float32, m *Matrix, scale, bias, c []float32, s *Scratch) {
+	if k.groups != nil {
+		k.groups.apply(rows, a, m, output{c: c, ldc: m.Cols, addend: bias, scale: scale}, s)
+		return
+	}
+	clear(c[:k.ApplyRows(rows)*m.Cols])
+	k.Apply(k.ApplyRows(rows), a, m, c, m.Cols, s)
+	for r := range rows {
+		k.ScaleAdd(c[r*m.Cols:][:m.Cols], scale, bias)
 	}
 }
 
@@ -136,14 +157,19 @@ func (k *blockKernel) roundRows(rows int, a []float32, m *Matrix, s *Scratch) {
 	}
 }
 
-// column applies a panel to rows, in tiles of about the same size.
+// column applies a panel to rows.
 func (k *blockKernel) column(rows int, a []block, lda int, panel []byte, c []float32, ldc int) {
-	tiles := (rows + TileRows - 1) / TileRows
-	next := fetch{from: len(panel), step: min(cacheLine, 2*cacheLine/tiles+1)}
+	eachTile(rows, TileRows, len(panel), func(r, n int, next fetch) { k.tile(n, a[r*lda:], lda, panel, c[r*ldc:], ldc, next) })
+}
+
+// eachTile divides rows into tiles of about the same size, which share the prefetching of the next panel.
+func eachTile(rows, tileRows, panelBytes int, do func(first, n int, next fetch)) {
+	tiles := (rows + tileRows - 1) / tileRows
+	next := fetch{from: panelBytes, step: min(cacheLine, 2*cacheLine/tiles+1)}
 	for r := 0; tiles > 0; tiles-- {
 		n := (rows - r) / tiles
-		k.tile(n, a[r*lda:], lda, panel, c[r*ldc:], ldc, next)
-		next.from += len(panel) / (2 * cacheLine) * next.step
+		do(r, n, next)
+		next.from += panelBytes / (2 * cacheLine) * next.step
 		r += n
 	}
 }

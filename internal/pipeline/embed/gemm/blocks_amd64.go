@@ -7,9 +7,6 @@ import "golang.org/x/sys/cpu"
 // bestBlocks returns the fastest int8 kernel. It requires AVX2.
 func bestBlocks() *blockKernel {
 	if cpu.X86.HasAVX512F && cpu.X86.HasAVX512BW {
-		if vnni := assemblyBlocks(blockTileVNNI); cpu.X86.HasAVX512VNNI && vnni.agrees() {
-			return vnni
-		}
 		if wide := assemblyBlocks(blockTileAVX512); wide.agrees() {
 			return wide
 		}
@@ -32,9 +29,6 @@ func blockTileAVX2(rows, depth int, a *block, lda int, panel *byte, c *float32, 
 
 //go:noescape
 func blockTileAVX512(rows, depth int, a *block, lda int, panel *byte, c *float32, ldc, from, step int)
-
-//go:noescape
-func blockTileVNNI(rows, depth int, a *block, lda int, panel *byte, c *float32, ldc, from, step int)
 
 //go:noescape
 func roundBlocksAVX2(dst *block, src, grains *float32, n int, unit, perPair, least float32)

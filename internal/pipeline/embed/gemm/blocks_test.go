@@ -7,6 +7,12 @@ import (
 	"testing"
 )
 
+// withoutVNNI returns the kernel that a CPU without VNNI would use.
+func withoutVNNI(k Kernel) Kernel {
+	k.groups = nil
+	return k
+}
+
 // checkApplied compares with plain sums. tolerance is a share of what a product's terms would add
 // up to if they all had the same sign and the row had the direction of the column.
 func checkApplied(t *testing.T, k Kernel, rows int, a []float32, lda int, b Bytes, tolerance float64) {
@@ -31,13 +37,13 @@ func checkApplied(t *testing.T, k Kernel, rows int, a []float32, lda int, b Byte
 // Rows lie side by side, on one another or apart, and have large numbers, small ones and zeros.
 func TestProductsOfBlocks_P3(t *testing.T) {
 	random := rand.New(rand.NewPCG(11, 12))
-	for _, shape := range []struct{ lda, depth int }{{32, 32}, {96, 96}, {64, 192}, {64, 96}, {160, 64}} {
+	for _, shape := range []struct{ lda, depth int }{{32, 32}, {96, 96}, {64, 192}, {64, 96}, {160, 64}, {128, 128}} {
 		b := Bytes{Rows: shape.depth, Cols: 2 * blockCols, Scale: 0.01}
 		for _, v := range fill(random, b.Rows*b.Cols) {
 			b.Data = append(b.Data, byte(int8(25*v)))
 		}
-		for _, k := range []Kernel{Generic(), Best(), Best().Exact()} {
-			for _, n := range []int{1, 2, 3, 4, 5, 6, 7, 14, cachedRows + 1} {
+		for _, k := range []Kernel{Generic(), Best(), withoutVNNI(Best()), Best().Exact()} {
+			for _, n := range []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, cachedRows + 1} {
 				rows := k.ApplyRows(n)
 				a := fill(random, (rows-1)*shape.lda+shape.depth)
 				for i := range a {
@@ -49,9 +55,30 @@ func TestProductsOfBlocks_P3(t *testing.T) {
 	}
 }
 
+func TestApplyAffineScalesEachColumnAndReplacesTheOutput_P12(t *testing.T) {
+	const rows, depth, cols = groupTileRows + 1, 2 * maxGroupDepth, 2 * blockCols
+	random := rand.New(rand.NewPCG(13, 14))
+	b := Bytes{Rows: depth, Cols: cols, Scale: 0.5}
+	for _, v := range fill(random, depth*cols) {
+		b.Data = append(b.Data, byte(int8(25*v)))
+	}
+	for _, k := range []Kernel{Generic(), Generic().Exact(), Best()} {
+		padded, m := k.ApplyRows(rows), k.Prepare(b, depth)
+		a, scale, bias := fill(random, padded*depth), fill(random, cols), fill(random, cols)
+		product, got := make([]float32, padded*cols), fill(random, padded*cols)
+		k.Apply(padded, a, &m, product, cols, &Scratch{})
+		k.ApplyAffine(rows, a, &m, scale, bias, got, &Scratch{})
+		for i, p := range product[:rows*cols] {
+			if want := p*scale[i%cols] + bias[i%cols]; !(math.Abs(float64(got[i]-want)) < 1e-3) {
+				t.Fatalf("%s: number %d is %v, want %v", k.Name(), i, got[i], want)
+			}
+		}
+	}
+}
+
 // A sum is largest where the row is the column, and a pair where it is all that a block has.
 func TestSumsOfBlocksDoNotOverflow_P3(t *testing.T) {
-	for _, k := range []Kernel{Generic(), Best()} {
+	for _, k := range []Kernel{Generic(), Best(), withoutVNNI(Best())} {
 		for _, weight := range []int8{-128, 127, 60, 9} {
 			for filled := 1; filled <= blockDepth; filled++ {
 				b := Bytes{Rows: blockDepth, Cols: blockCols, Scale: 1, Data: make([]byte, blockBytes)}

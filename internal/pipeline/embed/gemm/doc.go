@@ -7,7 +7,8 @@
 //
 //   - [Kernel.MultiplyAdd]: not at all.
 //   - [Kernel.MultiplyAddRounded]: to 16 bits, which takes half the time on amd64.
-//   - [Kernel.Apply]: to 8 bits in blocks of 32, which takes little more than half of that.
+//   - [Kernel.Apply]: to 8 bits in blocks of 32, which takes little more than half of that. With VNNI,
+//     up to 96 values share a scale.
 //
 // The right operand is packed in panels: for every 16 columns, all rows in sequence. It is float32
 // ([Panels]) or, so that it can be read in place from the binary, int8 with a scale ([Bytes]). A

@@ -45,10 +45,14 @@ type Kernel struct {
 	// integers is set on CPUs where int16 products are faster, and nil otherwise.
 	integers *integers
 	blocks   *blockKernel // likewise, for int8 products
+	groups   *groupKernel // replaces blocks on CPUs with VNNI
 }
 
 // Name returns the kernel's instruction set.
 func (k Kernel) Name() string { return k.name }
+
+// HasVNNI reports whether the kernel uses AVX-512 with its BW, DQ and VNNI extensions.
+func (k Kernel) HasVNNI() bool { return k.groups != nil }
 
 // Panels is a matrix packed for the kernel. Missing columns of the last panel are zero.
 type Panels struct {

@@ -20,6 +20,10 @@ type Scratch struct {
 	floats []float32
 	blocks []block
 
+	groups    []group
+	regrouped []byte
+	ones      []float32
+
 	panel  []int16
 	a      []int16
 	scales []float32 // of each stretch of a

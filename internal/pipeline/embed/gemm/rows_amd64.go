@@ -30,6 +30,16 @@ func avx2Rows() rowKernel {
 	}
 }
 
+// avx512Rows replaces GELU, which is limited by arithmetic.
+func avx512Rows() rowKernel {
+	k := avx2Rows()
+	k.gelu = func(values []float32) { geluAVX512(&values[0], len(values)/TileCols, &geluNumbers[0]) }
+	return k
+}
+
+//go:noescape
+func geluAVX512(values *float32, n int, numbers *[8]float32)
+
 //go:noescape
 func momentsAVX2(row *float32, n int) (sum, squares float32)
 

@@ -159,18 +159,14 @@ func (p pass) addSublayer(d *Dense, first, rows int, from []float32, norm Norm) 
 	})
 }
 
-// apply computes a dense layer, and calls finish for each row while it is in the first-level cache.
+// apply computes a dense layer, and calls finish for each row.
 func (p pass) apply(d *Dense, rows int, from, to []float32, finish func(r int, row []float32)) {
 	if p.length > yieldAbove {
 		runtime.Gosched()
 	}
-	padded := p.Kernel.ApplyRows(rows)
-	clear(to[:padded*d.Cols])
-	p.Kernel.Apply(padded, from, &d.Matrix, to, d.Cols, &p.scratch)
+	p.Kernel.ApplyAffine(rows, from, &d.Matrix, d.Scale, d.Bias, to, &p.scratch)
 	for r := range rows {
-		row := to[r*d.Cols:][:d.Cols]
-		p.Kernel.ScaleAdd(row, d.Scale, d.Bias)
-		finish(r, row)
+		finish(r, to[r*d.Cols:][:d.Cols])
 	}
 }
 

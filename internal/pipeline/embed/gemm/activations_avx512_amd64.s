@@ -1,0 +1,42 @@
+//go:build amd64 && !noasm
+
+#include "textflag.h"
+
+// As in activations_amd64.s, with n times 16 numbers.
+#define NUMBER(i, to) VBROADCASTSS (32*i)(AX), to
+
+// func geluAVX512(values *float32, n int, numbers *[8]float32)
+TEXT ·geluAVX512(SB), NOSPLIT, $0-24
+	MOVQ values+0(FP), DI
+	MOVQ n+8(FP), CX
+	MOVQ numbers+16(FP), AX
+	NUMBER(0, Z16); NUMBER(1, Z17); NUMBER(2, Z18); NUMBER(3, Z19)
+	NUMBER(4, Z20); NUMBER(5, Z21); NUMBER(6, Z22); NUMBER(7, Z23)
+	NUMBER(8, Z24); NUMBER(9, Z25); NUMBER(10, Z26); NUMBER(11, Z27)
+	NUMBER(12, Z28); NUMBER(13, Z29); NUMBER(14, Z30); NUMBER(15, Z31)
+
+gelu:
+	VMOVUPS     (DI), Z0
+	VMAXPS      Z30, Z0, Z1
+	VMINPS      Z31, Z1, Z1
+	VMULPS      Z1, Z1, Z2
+	VFMADD213PS Z28, Z29, Z2 // u
+	VMOVAPS     Z16, Z3
+	VFMADD213PS Z17, Z2, Z3
+	VFMADD213PS Z18, Z2, Z3
+	VFMADD213PS Z19, Z2, Z3
+	VFMADD213PS Z20, Z2, Z3
+	VFMADD213PS Z21, Z2, Z3
+	VFMADD213PS Z22, Z2, Z3
+	VFMADD213PS Z23, Z2, Z3
+	VFMADD213PS Z24, Z2, Z3
+	VFMADD213PS Z25, Z2, Z3
+	VFMADD213PS Z26, Z2, Z3
+	VFMADD213PS Z27, Z1, Z3
+	VMULPS      Z0, Z3, Z3
+	VMOVUPS     Z3, (DI)
+	ADDQ        $64, DI
+	DECQ        CX
+	JNZ         gelu
+	VZEROUPPER
+	RET
