@@ -25,6 +25,7 @@ type Space struct {
 	values []float32 // packed v: tokens × depth
 	scores []float32 // queryRows × tokens, rounded up to tiles
 	out    []float32 // queryRows × depth
+	pairs  pairSpace
 }
 
 // NewSpace allocates for texts of so many tokens, and heads of this depth or less.

@@ -121,7 +121,7 @@ func (p pass) attend(l *Layer, outputs int) {
 		})
 	})
 	shape := attention.Shape{Tokens: p.length, Queries: outputs, Width: p.Width, Heads: p.Heads, Window: l.Window}
-	p.attention.Attend(p.Kernel, p.qkv, p.attended, shape)
+	p.attention.AttendRounded(p.Kernel, p.qkv, p.attended, shape)
 }
 
 // feedForward does the rest of a layer for a block of rows.
