@@ -7,7 +7,9 @@ const (
 	groupTileRows = 12 // with blockCols columns, their sums fill 24 of the 32 registers
 )
 
-// group holds up to maxGroupDepth quantized values. The assembly depends on its layout.
+// group holds up to maxGroupDepth quantized values. Only the assembly accesses its fields.
+//
+//nolint:unused // see above
 type group struct {
 	values [maxGroupDepth]int8
 	scale  float32
