@@ -75,7 +75,7 @@ func (s *prefixFilter) findStart(text string, at int) int {
 		case isDigit(c):
 			at++
 		default:
-			if at = skipLowercase(text, at+1); at-word > maxTokenRunes {
+			if at = skipLowercase(text[:min(len(text), word+maxTokenRunes+1)], at+1); at-word > maxTokenRunes {
 				return word
 			}
 		}
