@@ -2,6 +2,8 @@ module granary.dev/granary
 
 go 1.26.0
 
+toolchain go1.26.12
+
 ignore ./gateway/console/web
 
 require (

@@ -2,3 +2,6 @@
 # -trimpath shares them between checkouts too. Without cgo, as in a release, and without debug
 # information, programs link faster.
 export GOFLAGS="-trimpath -gcflags=all=-dwarf=false ${GOFLAGS:-}" CGO_ENABLED=0
+# Test with the toolchain that go.mod names for releases, in every module. Go downloads it if needed.
+GOTOOLCHAIN=$(sed -n 's/^toolchain //p' "$(dirname "${BASH_SOURCE[0]}")/../go.mod")
+export GOTOOLCHAIN

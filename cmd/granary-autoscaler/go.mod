@@ -2,6 +2,8 @@ module granary.dev/granary/cmd/granary-autoscaler
 
 go 1.26.0
 
+toolchain go1.26.12
+
 require (
 	github.com/prometheus/client_golang v1.24.1
 	k8s.io/apimachinery v0.37.3

@@ -2,6 +2,8 @@ module granary.dev/granary/cmd/granary-kms
 
 go 1.26.0
 
+toolchain go1.26.12
+
 require (
 	github.com/hashicorp/vault/api v1.20.0
 	github.com/tink-crypto/tink-go-awskms/v3 v3.0.0

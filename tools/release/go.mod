@@ -2,6 +2,8 @@ module granary.dev/granary/tools/release
 
 go 1.26.4
 
+toolchain go1.26.12
+
 require (
 	github.com/CycloneDX/cyclonedx-go v0.12.0
 	github.com/google/go-containerregistry v0.22.1
