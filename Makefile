@@ -37,8 +37,12 @@ install: ## Install granary into GOBIN
 	$(GO) install ./cmd/granary
 
 .PHONY: test
-test: ## Run all tests, the multi-process ones included, with the race detector
+test: ## Run every kind of test once, and concurrent code with the race detector
 	@deploy/test.sh
+
+.PHONY: test-long
+test-long: ## Run all tests with more seeds, full sizes, every store and protocol, and the race detector
+	@deploy/test.sh long
 
 .PHONY: test-collector
 test-collector: build ## Send traces to the receiver of OpenTelemetry's own Collector

@@ -1,8 +1,6 @@
 #!/usr/bin/env bash
-# All tests; those of code with goroutines with the race detector. Installs what they
-# need and is not there (Debian packages: a C compiler for the race detector; iproute2,
-# with which the cluster tests cut networks; chromium, for the console; tesseract, for scans; two programs out of the
-# package prometheus, which play the rules of alerts and the queries of dashboards), and says so.
+# Runs the tests: `test.sh` every kind once, `test.sh long` with repetition (see internal/testsize), and
+# `test.sh short` the quick ones. It installs missing programs that tests need, and says so.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,6 +23,8 @@ if [ "${1:-}" = short ]; then
 	go test -short -vet=off -p 3 ${TESTFLAGS:-} $(go list ./... | grep -vE "$slow")
 	exit
 fi
+
+[ "${1:-}" != long ] || export GRANARY_TEST_LONG=1
 
 # install REASON PACKAGE…
 install() {
@@ -107,25 +107,6 @@ else
 fi
 rm -rf "$scratch"
 
-# Packages that start no goroutine, and import none of ours that does, have no races. The
-# detector would make them five to eight times slower for nothing.
-calm=(
-	./internal/search/codes ./internal/search/english ./internal/search/simd
-	./internal/domain/journal ./internal/domain/kb ./internal/pipeline/chunk ./internal/pipeline/embed/uselite ./internal/pipeline/parse/...
-	./cluster/protocol ./cluster/protocol/sim ./cluster/scaling ./cluster/scaling/backtest ./gateway/archive
-)
-
-# check_calm fails, and names the lines, when one of them starts a goroutine after all.
-check_calm() {
-	local files
-	files=$(go list -deps -test -f '{{with .Module}}{{if .Main}}{{range $.GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}{{end}}' "${calm[@]}" |
-		grep '\.go$' | sort -u)
-	if grep -nE '^[[:space:]]*go [[:alpha:]_(]|\.Go\(|AfterFunc\(|\.(Run)?Parallel\(' $files; then
-		echo "test: these lines start goroutines: take their package, and those that import it, out of calm in deploy/test.sh" >&2
-		return 1
-	fi
-}
-
 # SQLite is C turned into Go (modernc.org). Its memory is not of Go's heap, so the race
 # detector sees nothing there, at half the cost of all tests.
 # The same holds for its C library and allocator. The driver keeps the detector. Before you exempt a
@@ -142,32 +123,6 @@ race=(
 if /lib64/ld-linux-x86-64.so.2 --help 2>/dev/null | grep 'x86-64-v3 (supported' >/dev/null; then
 	race=(GOAMD64=v3 "${race[@]}" -ldflags=-libgcc=none)
 fi
-
-# The longest begin first, so that none is left running alone at the end. So do those that mostly wait,
-# while the browser uses the CPU.
-long=(
-	./cmd/internal/node ./cluster/gossip ./storage/redis ./cmd/internal/cli ./cluster ./cmd/granary ./gateway/audit ./internal/pipeline/sandbox
-	./storage/postgres ./storage/sealed ./storage/bucket ./storage/pgtest ./cluster/transport ./actors ./storage/embedded ./gateway ./internal/search
-)
-
-# Tests that use internal/testsize run at full size without the detector, and reduced or not at all
-# with it. So do the conformance suites of stores. sized prints the folder and the name of each.
-sized() {
-	find . -name '*_test.go' -not -path './tools/*' -not -path './deploy/e2e/*' -not -path './build/*' -print0 | xargs -0 awk '
-		/^(func|var|const|type) / { name = $2; sub(/\(.*/, "", name) }
-		/testsize\.[A-Z]|storagetest\.Run(Blobs)?\(/ { dir = FILENAME; sub(/\/[^\/]*$/, "", dir); print dir, name }'
-}
-
-# run_sized fails if a helper calls testsize, because its tests would never run at full size.
-run_sized() {
-	local tests
-	tests=$(sized)
-	if grep -vE ' (Test|Benchmark)' <<<"$tests"; then
-		echo "test: these call testsize outside a test function" >&2
-		return 1
-	fi
-	go test -vet=off -parallel 3 ${TESTFLAGS:-} $(cut -d ' ' -f 1 <<<"$tests" | sort -u) -run "^($(cut -d ' ' -f 2 <<<"$tests" | sort -u | paste -sd '|'))\$"
-}
 
 # The detector waits a second at the end of each program, for races of goroutines that are
 # left. None are: the tests check that themselves. It also maps its shadow memory anew whenever
@@ -202,15 +157,26 @@ failed=0
 # run goes on after a failure, so that one run names all of them.
 run() { "$@" 2>&1 | tee -a "$log" || failed=1; }
 
-run check_calm
+# packages lists those that have tests, in the order given.
+packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "$@" | grep -v /deploy/e2e; }
+flags=(-vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-})
+
 # The driver of key services and the autoscaler are modules of their own.
-run go -C cmd/granary-kms test -vet=off ${TESTFLAGS:-} ./...
-run go -C cmd/granary-autoscaler test -vet=off ${TESTFLAGS:-} ./...
-run go test -vet=off ${TESTFLAGS:-} "${calm[@]}"
-run run_sized
-rest=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${long[@]}" ./... |
-	grep -vxF "$(go list ./deploy/e2e "${calm[@]}")")
-run env "${race[@]}" -vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-} $rest
+run go -C cmd/granary-kms test "${flags[@]}" ./...
+run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
+# The slowest packages start first, so that none is left running alone at the end.
+run go test "${flags[@]}" $(packages ./cmd/internal/node ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
+
+# The race detector makes a test five times slower. The long tier pays that for all packages except those that
+# start no goroutine. The default tier pays it for the concurrent parts, and for the concurrent tests of whole systems.
+if [ -n "${GRANARY_TEST_LONG:-}" ]; then
+	sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
+	run env "${race[@]}" "${flags[@]}" $(packages ./cmd/internal/node ./actors ./... | grep -vE "$sequential")
+else
+	run env "${race[@]}" "${flags[@]}" ./cluster ./cluster/transport ./actors/{grain,ingest,ratelimit,sched,supervise,webhook} \
+		./gateway/{audit,auth} ./internal/{breaker,cache}
+	run env "${race[@]}" "${flags[@]}" -run 'AtOnce|Concurren|Parallel|_(A1|E5)' ./cmd/internal/node ./actors ./gateway ./internal/search
+fi
 wait "$beside" || failed=1
 trap - EXIT
 tee -a "$log" <build/test-e2e.log

@@ -1,26 +1,41 @@
-// Package testsize sizes tests that repeat one scenario over many seeds, crash points or protocols.
+// Package testsize divides tests between two tiers.
 //
-// The race detector makes a test five times slower, and a repetition shows it no new code. So
-// `make test` runs such a test twice: at full size without the detector, and reduced with it.
-// deploy/test.sh finds these tests by their calls of [Of] and [Large], which must
-// stand in the test function itself.
+// `make test` runs each scenario once, at a small size. `make test-long` sets GRANARY_TEST_LONG=1 and adds
+// repetition: more seeds and crash points, full sizes, and the same scenario over every store and protocol.
+// Both tiers run all tests without the race detector first. Repetition shows the detector no new code,
+// so sizes are always reduced under it.
 package testsize
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
-// Of returns reduced under the race detector and in short mode, and full otherwise.
+// Of returns full in the long tier, and reduced otherwise and under the race detector.
 func Of[T any](full, reduced T) T {
-	if Race || testing.Short() {
-		return reduced
+	if isLong() && !Race {
+		return full
 	}
-	return full
+	return reduced
+}
+
+// Long skips a test outside the long tier. It is for tests that repeat, with another store, protocol or size,
+// what a test of `make test` proves.
+func Long(t testing.TB) {
+	t.Helper()
+	if !isLong() {
+		t.Skip("runs in make test-long (GRANARY_TEST_LONG=1)")
+	}
 }
 
 // Large skips a test under the race detector and in short mode. It is for tests that must reach a
 // large limit, or compute in one goroutine, and whose concurrent code smaller tests cover.
 func Large(t testing.TB) {
 	t.Helper()
-	if Of(false, true) {
+	if Race || testing.Short() {
 		t.Skip("a large test: it runs without -race and -short")
 	}
 }
+
+// isLong reads the variable on every call, because only then does Go key cached test results by it.
+func isLong() bool { return os.Getenv("GRANARY_TEST_LONG") == "1" }
