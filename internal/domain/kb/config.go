@@ -147,7 +147,7 @@ const (
 )
 
 // BuiltIn is the lowest layer. Chunk sizes and the fusion weight are the best
-// of the settings measured on paraphrased questions (see docs/design/decisions.md).
+// of the settings measured on paraphrased questions (see docs/design/relevance.md).
 func BuiltIn(model string) Config {
 	return Config{
 		Chunking:  ChunkingConfig{TargetWords: ptr(120), MaxWords: ptr(150), OverlapSentences: ptr(1)},
