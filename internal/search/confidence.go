@@ -8,7 +8,7 @@ import (
 
 // These are the confidence thresholds. All but a few percent of the chunks that answer a query
 // reach them. confidentSum applies to the sum of the keyword score and the built-in model's
-// cosine. The others apply to each score where the other is uninformative. docs/performance.md
+// cosine. The others apply to each score where the other is uninformative. docs/benchmarks.md
 // gives the error rates.
 const (
 	confidentSum     = 0.42

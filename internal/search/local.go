@@ -115,7 +115,7 @@ func (r *searchRun) bestDocuments() (best [5]float64) {
 	return best
 }
 
-// These are the confidence thresholds of a local model. docs/performance.md gives the error rates.
+// These are the confidence thresholds of a local model. docs/benchmarks.md gives the error rates.
 const (
 	confidentLocalSum        = 0.47 // of the similarity and a quarter of the keyword score
 	confidentLocalSimilarity = 0.42 // for a query in another language

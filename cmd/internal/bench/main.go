@@ -1,5 +1,5 @@
 // Command bench measures whole nodes. Each mode measures one of the performance goals
-// that docs/performance.md lists, and "bench MODE -h" prints its flags.
+// that CONTRIBUTING.md lists, and "bench MODE -h" prints its flags.
 //
 //	ingest     P3  throughput, fairness and latency of ingestion, with a fixed-cost embedder
 //	idle       P5  memory and activation time of idle tenants

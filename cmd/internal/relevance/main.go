@@ -50,7 +50,7 @@ func main() {
 
 func run(ctx context.Context, o options) (err error) {
 	if o.folder == "" || flag.NArg() > 1 {
-		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/performance.md says what the folder holds")
+		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/benchmarks.md says what the folder holds")
 	}
 	sets, err := readSets(o.folder)
 	if err == nil {
