@@ -27,9 +27,17 @@ linters:
       # package may not reach.
       rules:
         domain:
-          files: ["**/internal/domain/kb/*.go", "**/internal/domain/journal/*.go", "!$test"]
+          files: ["**/internal/domain/settings/*.go", "**/internal/domain/journal/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd]
+        domain-kb:
+          files: ["**/internal/domain/kb/*.go", "!$test"]
+          list-mode: strict
+          allow: [$gostd, granary.dev/granary/internal/domain/settings]
+        domain-tenant:
+          files: ["**/internal/domain/tenant/*.go", "**/internal/domain/event/*.go", "!$test"]
+          list-mode: strict
+          allow: [$gostd, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
         pipeline:
           files: ["**/internal/pipeline/**/*.go", "**/internal/search/*.go", "!$test"]
           deny:
@@ -173,7 +181,7 @@ linters:
         ratelimit:
           files: ["**/actors/ratelimit/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, granary.dev/granary/internal/domain/kb]
+          allow: [$gostd, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
         breaker:
           files: ["**/internal/breaker/*.go", "!$test"]
           list-mode: strict
@@ -284,7 +292,8 @@ linters:
           # verified without a server; the tools of assistants are clients, too; answers are judged
           # by the same pure functions as in a server's test runs.
           list-mode: lax
-          allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal/trail, granary.dev/granary/cluster/scaling/backtest,
+          allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/tenant,
+            granary.dev/granary/internal/domain/journal/trail, granary.dev/granary/cluster/scaling/backtest,
             granary.dev/granary/gateway/mcp/tools, granary.dev/granary/internal/domain/quality$]
           deny:
             - {pkg: granary.dev/granary/internal/domain, desc: "the command line is a client of the public API"}
@@ -319,10 +328,10 @@ linters:
       - path: _test\.go
         linters: [forbidigo, noctx, bodyclose, errcheck, errorlint, usestdlibvars]
       # Type names an event; the package says what it is for.
-      - path: ^internal/domain/kb/(event|tenant_events|site_events|generation_events|erasure)\.go
+      - path: ^internal/domain/(kb/(event|site_events|generation_events|erasure)|tenant/events)\.go
         text: 'exported method \w+\.Type should have comment'
       # Names that say more than Entry or Registered would.
-      - path: ^internal/domain/kb/
+      - path: ^internal/domain/(kb|tenant)/
         text: 'stutters'
       - path: (^|/)storagetest/
         linters: [forbidigo]

@@ -7,12 +7,13 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // as sends a call of somebody with these grants, who needs a role for it.
-func (c *client) as(need kb.Role, m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) (*nodev1.KnowledgeBaseReply, error) {
+func (c *client) as(need tenancy.Role, m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) (*nodev1.KnowledgeBaseReply, error) {
 	m = proto.CloneOf(m)
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "somebody", RequiredRole: string(need), Grants: grants}
 	return c.call(m)
@@ -49,14 +50,14 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.workspaces("legal")
 		c := w.kb("plans")
-		if _, err := c.as(kb.RoleEditor, createInCall("plans", "legal"), &nodev1.Grant{Role: "editor", Workspace: "legal"}); err != nil {
+		if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "legal"), &nodev1.Grant{Role: "editor", Workspace: "legal"}); err != nil {
 			t.Fatalf("an editor of the workspace cannot create: %v", err)
 		}
-		if _, err := w.kb("other").as(kb.RoleEditor, createInCall("other", ""), &nodev1.Grant{Role: "editor", Workspace: "legal"}); !kb.Is(err, kb.ReasonPermission) {
+		if _, err := w.kb("other").as(tenancy.RoleEditor, createInCall("other", ""), &nodev1.Grant{Role: "editor", Workspace: "legal"}); !kb.Is(err, kb.ReasonPermission) {
 			t.Errorf("created outside the workspace: %v", err)
 		}
 		unknown := func(m *nodev1.KnowledgeBaseCall, grants ...*nodev1.Grant) error {
-			_, err := w.kb("nobody").as(kb.RoleViewer, m, grants...)
+			_, err := w.kb("nobody").as(tenancy.RoleViewer, m, grants...)
 			return err
 		}
 		for name, asked := range map[string]struct {
@@ -75,7 +76,7 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 			"an unknown role":                   {[]*nodev1.Grant{{Role: "root"}}, false, false},
 		} {
 			for _, m := range []*nodev1.KnowledgeBaseCall{describeCall(), searchCall("x", 0), {Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: &nodev1.ReadEvents{}}}} {
-				_, err := c.as(kb.RoleViewer, m, asked.grants...)
+				_, err := c.as(tenancy.RoleViewer, m, asked.grants...)
 				if (err == nil) != asked.see {
 					t.Errorf("%s, %T: %v", name, m.GetOperation(), err)
 				}
@@ -86,7 +87,7 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 			if got := w.listedFor("", asked.grants...)["knowledgeBases/plans"] == "legal"; got != asked.see {
 				t.Errorf("%s, in the list: %v", name, got)
 			}
-			_, err := c.as(kb.RoleEditor, reprocessCall("no-such"), asked.grants...)
+			_, err := c.as(tenancy.RoleEditor, reprocessCall("no-such"), asked.grants...)
 			want := kb.ReasonKnowledgeBaseNotFound
 			switch {
 			case asked.edit:
@@ -120,11 +121,11 @@ func TestMovingAKnowledgeBaseNeedsAnAdminOfBothWorkspacesAndTheListFollows_B1(t 
 			{{Role: "editor"}}, {{Role: "admin", Workspace: "default"}}, {{Role: "editor", Workspace: "default"}, {Role: "admin", Workspace: "legal"}},
 			{{Role: "viewer"}, {Role: "admin", Workspace: "legal"}},
 		} {
-			if _, err := c.as(kb.RoleEditor, moveCall("legal"), grants...); !kb.Is(err, kb.ReasonPermission) {
+			if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), grants...); !kb.Is(err, kb.ReasonPermission) {
 				t.Errorf("%v moves it: %v", grants, err)
 			}
 		}
-		r, err := c.as(kb.RoleEditor, moveCall("legal"), &nodev1.Grant{Role: "admin", Workspace: "default"}, &nodev1.Grant{Role: "admin", Workspace: "legal"})
+		r, err := c.as(tenancy.RoleEditor, moveCall("legal"), &nodev1.Grant{Role: "admin", Workspace: "default"}, &nodev1.Grant{Role: "admin", Workspace: "legal"})
 		if err != nil || r.GetKnowledgeBase().GetWorkspace() != "legal" {
 			t.Fatalf("moved: %v %v", r.GetKnowledgeBase().GetWorkspace(), err)
 		}

@@ -12,11 +12,12 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func (c *client) attachAll(batch string, files ...kb.File) (*granaryv1.BatchCreateDocumentsResponse, error) {
+func (c *client) attachAll(batch string, files ...tenancy.File) (*granaryv1.BatchCreateDocumentsResponse, error) {
 	call := &nodev1.AddDocuments{Batch: batch}
 	for _, f := range files {
 		call.Documents = append(call.Documents, &nodev1.AddDocument{Spec: &granaryv1.DocumentSpec{DocumentId: f.ID}, Source: &nodev1.SourceRef{File: f.ID}})
@@ -62,7 +63,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 		c := w.created("a")
 		c.mustAdd("other", page("other", 1))
 		c.ready("other")
-		var files []kb.File
+		var files []tenancy.File
 		for i := range 5 {
 			files = append(files, w.addFile(fmt.Sprintf("f%d.txt", i), page(fmt.Sprintf("word%d", i), 1)))
 		}

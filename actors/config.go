@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
 	"granary.dev/granary/internal/pipeline/unpack"
@@ -67,7 +68,7 @@ type Config struct {
 	Receipts      journal.ReceiptStore
 	// ReceiptKey signs erasure receipts. Nil generates a key, for tests.
 	ReceiptKey ed25519.PrivateKey
-	Tier       kb.Tier // default for tenants that no operator created
+	Tier       settings.Tier // default for tenants that no operator created
 	// NewVectors is where new knowledge bases store their vectors, see [kb.Generation.Vectors].
 	NewVectors string
 
@@ -107,7 +108,7 @@ type Config struct {
 func (c *Config) setDefaults() {
 	c.ChildrenPerKB = cmp.Or(c.ChildrenPerKB, min(9, sched.DefaultSlots()+2))
 	c.Retry = cmp.Or(c.Retry, kb.DefaultRetry())
-	c.Tier = cmp.Or(c.Tier, kb.TierStarter)
+	c.Tier = cmp.Or(c.Tier, settings.TierStarter)
 	c.EmbedSlots = cmp.Or(c.EmbedSlots, c.Slots)
 	if c.Now == nil {
 		// The stores keep microseconds, and a time must read back unchanged.

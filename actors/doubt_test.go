@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -210,7 +211,7 @@ func intrude(t *testing.T, r *realm, erase bool) {
 		t.Error(err)
 		return
 	}
-	typ, data, err := kb.EncodeEvent(&kb.Updated{DisplayName: "theirs", ConfigVersion: 9})
+	typ, data, err := event.Encode(&kb.Updated{DisplayName: "theirs", ConfigVersion: 9})
 	if err != nil {
 		t.Error(err)
 	}

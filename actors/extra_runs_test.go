@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // K5, P3: of a long queue more small documents are at work, if the tier has room. While they
 // all wait for the embedder, a large one still finds the place that is kept for words.
 func TestExtraRunsTakeNobodysPlace_K5(t *testing.T) {
 	t.Parallel()
-	for tier, want := range map[kb.Tier]int{kb.TierStarter: 4 - 1, kb.TierEnterprise: 4 - 1 + 24 - 1} {
+	for tier, want := range map[settings.Tier]int{settings.TierStarter: 4 - 1, settings.TierEnterprise: 4 - 1 + 24 - 1} {
 		bubble(t, setup{children: 4, slots: 64, tier: tier}, func(t *testing.T, w *world) {
 			const docs = 100
 			embedding, goOn := make(chan struct{}, 2*docs), make(chan struct{})
@@ -50,7 +50,7 @@ func TestExtraRunsTakeNobodysPlace_K5(t *testing.T) {
 // nor may a document that comes alone.
 func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 64, tier: kb.TierEnterprise}, func(t *testing.T, w *world) {
+	bubble(t, setup{children: 4, slots: 64, tier: settings.TierEnterprise}, func(t *testing.T, w *world) {
 		const docs = 100
 		var unhurried atomic.Int32
 		w.faults.on("Append", func(o op, do func() error) error {

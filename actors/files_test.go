@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -25,9 +26,9 @@ func (w *world) fileCall(name, text string) *nodev1.TenantCall {
 		Spec: &granaryv1.FileSpec{DisplayName: name, Purpose: "assistants"}, Source: w.kb("").upload(text)}}}
 }
 
-func (w *world) addFile(name, text string) kb.File {
+func (w *world) addFile(name, text string) tenancy.File {
 	w.t.Helper()
-	f, err := kb.ReadFile(w.tenantCall(w.fileCall(name, text)).GetFile())
+	f, err := tenancy.ReadFile(w.tenantCall(w.fileCall(name, text)).GetFile())
 	if err != nil || !strings.HasPrefix(f.ID, "file-") || f.Name != name || f.Size != int64(len(text)) {
 		w.t.Fatalf("file %+v, %v", f, err)
 	}
@@ -230,23 +231,23 @@ func TestL1_FilesEndWithTheirTimeByThemselves(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{waker: true, idle: 10 * time.Minute, trim: 5 * time.Minute}, func(t *testing.T, w *world) {
 		c := w.created("a")
-		ending := func(after time.Duration) kb.File {
+		ending := func(after time.Duration) tenancy.File {
 			m := w.fileCall("x.txt", page(fmt.Sprint("word", after), 1))
 			m.GetAddFile().Spec.Expiration = &granaryv1.FileSpec_Ttl{Ttl: durationpb.New(after)}
-			f, err := kb.ReadFile(w.tenantCall(m).GetFile())
+			f, err := tenancy.ReadFile(w.tenantCall(m).GetFile())
 			if err != nil {
 				t.Fatal(err)
 			}
 			return f
 		}
 		late, early, stays := ending(3*time.Hour), ending(time.Hour), w.addFile("stays.txt", page("stays", 1))
-		for _, f := range []kb.File{late, early, stays} {
+		for _, f := range []tenancy.File{late, early, stays} {
 			if _, err := c.attach(f.ID); err != nil {
 				t.Fatal(err)
 			}
 			c.ready(f.ID)
 		}
-		left := func(want ...kb.File) {
+		left := func(want ...tenancy.File) {
 			t.Helper()
 			list, err := w.disk.ListFiles(t.Context(), tenant, journal.FileQuery{Limit: 10})
 			if err != nil || len(list) != len(want) {
@@ -321,7 +322,7 @@ func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mine, err := kb.ReadFile(own.GetFile())
+		mine, err := tenancy.ReadFile(own.GetFile())
 		if err != nil || mine.By != "somebody" {
 			t.Fatalf("%+v, %v", mine, err)
 		}

@@ -23,6 +23,7 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -66,7 +67,7 @@ type setup struct {
 	longJournal int64
 
 	waker    bool
-	tier     kb.Tier
+	tier     settings.Tier
 	metered  bool                          // calls and vector operations are counted
 	asker    func(grain.Asker) grain.Asker // decorates what the grains ask with
 	trim     time.Duration

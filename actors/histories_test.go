@@ -17,6 +17,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/testsize"
@@ -281,7 +282,7 @@ func (h *history) readJournal(r *realm, id string, there map[string]int) {
 		if e.Seq != int64(i)+1 {
 			h.t.Fatalf("%s: event %d has the number %d", id, i+1, e.Seq)
 		}
-		ev, err := kb.DecodeEvent(e.Type, e.Data)
+		ev, err := event.Decode(e.Type, e.Data)
 		if err != nil {
 			h.t.Fatal(err)
 		}

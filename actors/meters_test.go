@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -26,15 +27,15 @@ func (w *world) meters() actors.Meters {
 // lessor asks the test's tenant, as the node's wiring does.
 type lessor struct{ w *world }
 
-func (l lessor) Lease(ctx context.Context, _ string, m kb.Meter, from string, q kb.TokenRequest) (kb.TokenLease, string, error) {
+func (l lessor) Lease(ctx context.Context, _ string, m tenancy.Meter, from string, q tenancy.TokenRequest) (tenancy.TokenLease, string, error) {
 	r, err := l.w.ask(ctx, grain.KindTenant, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_LeaseTokens{LeaseTokens: &nodev1.LeaseTokens{
 		Meter: string(m), Holder: q.Holder, Lessor: from, Seq: q.Seq, Window: q.Window, Held: q.Held, Used: q.Used, Want: q.Want,
 		Background: q.Background, Credit: q.Credit, Charged: q.Charged}}})
 	if err != nil {
-		return kb.TokenLease{}, "", err
+		return tenancy.TokenLease{}, "", err
 	}
 	a := r.(*nodev1.TenantReply).GetTokenLease()
-	return kb.TokenLease{Seq: a.GetSeq(), Window: a.GetWindow(), Left: a.GetLeft().AsDuration(), Held: a.GetHeld(), Base: a.GetBase(),
+	return tenancy.TokenLease{Seq: a.GetSeq(), Window: a.GetWindow(), Left: a.GetLeft().AsDuration(), Held: a.GetHeld(), Base: a.GetBase(),
 		Remaining: a.GetRemaining(), Charged: a.GetCharged(), RetryAfter: a.GetRetryAfter().AsDuration()}, a.GetLessor(), nil
 }
 

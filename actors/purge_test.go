@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -206,7 +207,7 @@ func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 		if _, err := w.admin(suspendTenant()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(kb.RoleEditor, c.addCall("d1", page("alpha", 3)), &nodev1.Grant{Role: "admin"}); !kb.Is(err, kb.ReasonTenantSuspended) {
+		if _, err := c.as(tenancy.RoleEditor, c.addCall("d1", page("alpha", 3)), &nodev1.Grant{Role: "admin"}); !kb.Is(err, kb.ReasonTenantSuspended) {
 			t.Errorf("written while suspended: %v", err)
 		}
 		c.mustAdd("d2", page("beta", 3)) // the cluster itself may, and it waits

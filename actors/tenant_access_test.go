@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -116,17 +117,17 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 		admin := &nodev1.Grant{Role: "admin"}
 		c := w.kb("plans")
 		for range 2 {
-			if _, err := c.as(kb.RoleEditor, createInCall("plans", "nowhere"), admin); !kb.Is(err, kb.ReasonWorkspaceNotFound) {
+			if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "nowhere"), admin); !kb.Is(err, kb.ReasonWorkspaceNotFound) {
 				t.Errorf("created in a workspace that is not there: %v", err)
 			}
 		}
-		if _, err := c.as(kb.RoleEditor, createInCall("plans", "legal"), admin); err != nil {
+		if _, err := c.as(tenancy.RoleEditor, createInCall("plans", "legal"), admin); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(kb.RoleEditor, moveCall("nowhere"), admin); !kb.Is(err, kb.ReasonWorkspaceNotFound) {
+		if _, err := c.as(tenancy.RoleEditor, moveCall("nowhere"), admin); !kb.Is(err, kb.ReasonWorkspaceNotFound) {
 			t.Errorf("moved: %v", err)
 		}
-		if _, err := c.as(kb.RoleEditor, moveCall("legal"), admin); err != nil {
+		if _, err := c.as(tenancy.RoleEditor, moveCall("legal"), admin); err != nil {
 			t.Errorf("moved to where it is: %v", err)
 		}
 		remove := func(id string) error {
@@ -136,7 +137,7 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 		if err := remove("legal"); !kb.Is(err, kb.ReasonWorkspaceNotEmpty) {
 			t.Errorf("deleted with what is in it: %v", err)
 		}
-		if _, err := c.as(kb.RoleEditor, moveCall("default"), admin); err != nil {
+		if _, err := c.as(tenancy.RoleEditor, moveCall("default"), admin); err != nil {
 			t.Fatal(err)
 		}
 		if err := remove("legal"); err != nil {
@@ -193,7 +194,7 @@ func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 		if _, err := w.admin(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: &granaryv1.CreateTenantRequest{TenantId: tenant}}}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.as(kb.RoleEditor, createInCall("notes", ""), admin); err != nil {
+		if _, err := c.as(tenancy.RoleEditor, createInCall("notes", ""), admin); err != nil {
 			t.Errorf("create: %v", err)
 		}
 	})

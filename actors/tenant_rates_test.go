@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -25,7 +25,7 @@ type leaser struct {
 func (l *leaser) ask(want int64) (*nodev1.TokenLease, error) {
 	l.seq++
 	m := &nodev1.TenantCall{Header: &nodev1.Header{Tenant: tenant, Principal: "system"}, Operation: &nodev1.TenantCall_LeaseTokens{
-		LeaseTokens: &nodev1.LeaseTokens{Meter: string(kb.MeterCalls), Holder: l.id, Lessor: l.last.GetLessor(), Seq: l.seq,
+		LeaseTokens: &nodev1.LeaseTokens{Meter: string(tenancy.MeterCalls), Holder: l.id, Lessor: l.last.GetLessor(), Seq: l.seq,
 			Window: l.last.GetWindow(), Held: l.last.GetHeld(), Used: l.last.GetHeld(), Want: want}}}
 	r, err := l.w.ask(l.w.t.Context(), grain.KindTenant, tenant, m)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -29,7 +29,7 @@ func TestAReportThatOverlapsDeliveredEventsLosesNone_C1(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{asker: func(a grain.Asker) grain.Asker { return slowReports{a} }}, func(t *testing.T, w *world) {
 		c := w.created("notes")
-		w.hook("added", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentAdded}})
+		w.hook("added", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentAdded}})
 		settled()
 		for _, id := range []string{"one", "two", "three"} {
 			c.mustAdd(id, "alpha "+id)

@@ -17,6 +17,7 @@ import (
 
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/kb"
+	tenancy "granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -192,8 +193,8 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 		before.mustAdd("old", "alpha")
 		settled()
 		w.hook("all", nil)
-		w.hook("failed", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentFailed}})
-		w.hook("notes", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady, kb.EventKBDeleted}, KnowledgeBases: []string{"knowledgeBases/notes"}})
+		w.hook("failed", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentFailed}})
+		w.hook("notes", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady, tenancy.EventKBDeleted}, KnowledgeBases: []string{"knowledgeBases/notes"}})
 		c := w.created("notes")
 		c.mustAdd("one", "beta one")
 		settled()
@@ -220,11 +221,11 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 				t.Errorf("%s and %s have one id", was, h.Type)
 			}
 			ids[h.url+h.id] = h.Type
-			if h.Type == kb.EventDocumentReady && (h.Data.DisplayName == "" || h.Data.Revision == 0) {
+			if h.Type == tenancy.EventDocumentReady && (h.Data.DisplayName == "" || h.Data.Revision == 0) {
 				t.Errorf("told of a document: %+v", h)
 			}
 		}
-		if d := w.deliveries("notes"); len(d) != 1 || d[0].GetEventType() != kb.EventKBDeleted || d[0].GetStatusCode() != 200 {
+		if d := w.deliveries("notes"); len(d) != 1 || d[0].GetEventType() != tenancy.EventKBDeleted || d[0].GetStatusCode() != 200 {
 			t.Errorf("deliveries after the knowledge base is gone: %v", d)
 		}
 	})
@@ -236,8 +237,8 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {
 		w.receiver.says(hooks+"away", always(0))
-		w.hook("away", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
-		w.hook("well", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
+		w.hook("away", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
+		w.hook("well", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
 		c := w.created("notes")
 		var want []string
 		for i := range 12 {
@@ -283,7 +284,7 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 			}
 			return 204
 		})
-		w.hook("a", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
+		w.hook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
 		c := w.created("notes")
 		for _, id := range []string{"one", "bad", "two"} {
 			c.mustAdd(id, "alpha "+id)
@@ -339,10 +340,10 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		w.receiver.says(hooks+"dead", always(503))
 		w.receiver.says(hooks+"gone", always(410))
 		for _, id := range []string{"dead", "gone"} {
-			w.hook(id, &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady}})
+			w.hook(id, &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady}})
 		}
 		w.receiver.says(hooks+"sole", always(500))
-		w.hook("sole", &granaryv1.Webhook{EventTypes: []string{kb.EventKBCreated}})
+		w.hook("sole", &granaryv1.Webhook{EventTypes: []string{tenancy.EventKBCreated}})
 		c := w.created("notes")
 		begun := time.Now()
 		for _, id := range []string{"one", "two"} {
@@ -350,7 +351,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 			c.settle(id)
 		}
 		settled()
-		if h := w.getHook("gone"); h.GetDisabledReason() != kb.WebhookGone || len(w.receiver.heard(hooks+"gone")) != 1 {
+		if h := w.getHook("gone"); h.GetDisabledReason() != tenancy.WebhookGone || len(w.receiver.heard(hooks+"gone")) != 1 {
 			t.Errorf("%v after %q", h, w.receiver.heard(hooks+"gone"))
 		}
 		time.Sleep(4 * 24 * time.Hour)
@@ -359,7 +360,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		}
 		time.Sleep(2 * 24 * time.Hour)
 		h := w.getHook("dead")
-		if h.GetDisabledReason() != kb.WebhookFailing || h.GetFailingSince() == nil {
+		if h.GetDisabledReason() != tenancy.WebhookFailing || h.GetFailingSince() == nil {
 			t.Errorf("after six days: %v", h)
 		}
 		if h, d := w.getHook("sole"), w.deliveries("sole"); h.GetDisabled() || h.GetFailingSince() != nil || len(d) != 1 ||
@@ -394,7 +395,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 func TestAPlannedStopRepeatsNoDelivery(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-		w.hook("a", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentAdded}})
+		w.hook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentAdded}})
 		c := w.created("notes")
 		var want []string
 		w.receiver.says(hooks+"a", func(heard) int { time.Sleep(300 * time.Millisecond); return 200 })
@@ -417,7 +418,7 @@ func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 	for step := 1; ; step += testsize.Of(3, 13) {
 		over := false
 		bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
-			w.hook("a", &granaryv1.Webhook{EventTypes: []string{kb.EventDocumentReady, kb.EventDocumentDeleted}})
+			w.hook("a", &granaryv1.Webhook{EventTypes: []string{tenancy.EventDocumentReady, tenancy.EventDocumentDeleted}})
 			c := w.created("notes")
 			settled()
 			w.faults.dieAt(step, step%2 == 0)

@@ -5,6 +5,7 @@ import (
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -49,7 +50,7 @@ func (s archives) appendGroup(ctx context.Context, out []archive.Group, id strin
 // Group implements archive.TenantSink. It adds the members to those that the group has. Groups are imported before
 // documents, so that no deny list is without its members.
 func (im *tenantImporter) Group(g archive.Group) error {
-	if _, err := kb.NewTenant("", "").ChangeGroup(g.ID, g.Members, nil, false); err != nil {
+	if _, err := tenant.New("", "").ChangeGroup(g.ID, g.Members, nil, false); err != nil {
 		return invalid(kb.ReasonArchiveInvalid, "data", "Group %.80q in the archive has an invalid id or member.", g.ID)
 	}
 	if im.spec.GetValidateOnly() {

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // BenchmarkUnary_P2 is what the gateway itself costs a JSON call: no network, a grain
@@ -35,14 +35,14 @@ func counting(b *testing.B) gateway.Meters {
 // metersOf is the holder as the gateway wants it, as in cmd/internal/node.
 type metersOf struct{ holder *ratelimit.Holder }
 
-func (m metersOf) Account(tenant string, k kb.Meter) gateway.Account {
+func (m metersOf) Account(tenant string, k tenant.Meter) gateway.Account {
 	return m.holder.Account(tenant, k)
 }
 
 type plenty struct{}
 
-func (plenty) Lease(_ context.Context, _ string, _ kb.Meter, _ string, q kb.TokenRequest) (kb.TokenLease, string, error) {
-	return kb.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
+func (plenty) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
 }
 
 func benchUnary(b *testing.B, meters gateway.Meters) {

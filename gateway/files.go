@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -26,7 +27,7 @@ const filesPrefix = "files/"
 const storedFiles = 500
 
 // fileProto is a file as clients see it.
-func fileProto(f kb.File) *v1.File {
+func fileProto(f tenant.File) *v1.File {
 	out := &v1.File{Name: filesPrefix + f.ID, DisplayName: f.Name, Purpose: f.Purpose, MediaType: f.MediaType, SizeBytes: f.Size, Sha256: f.SHA256,
 		CreateTime: timestamppb.New(f.Created), Creator: f.By}
 	if !f.ExpireAt.IsZero() {
@@ -146,7 +147,7 @@ func (s files) keep(ctx context.Context, spec *v1.FileSpec, blob journal.BlobInf
 	if err != nil {
 		return nil, err
 	}
-	f, err := kb.ReadFile(reply.GetFile())
+	f, err := tenant.ReadFile(reply.GetFile())
 	if err != nil {
 		return nil, errReply
 	}
@@ -154,32 +155,32 @@ func (s files) keep(ctx context.Context, spec *v1.FileSpec, blob journal.BlobInf
 }
 
 // file finds a file that the caller may view.
-func (s files) file(ctx context.Context, name string) (kb.File, error) {
+func (s files) file(ctx context.Context, name string) (tenant.File, error) {
 	id := strings.TrimPrefix(name, filesPrefix)
 	list, err := s.read(ctx, func(tenant string) ([]journal.File, error) { return s.cfg.Files.Files(ctx, tenant, []string{id}) })
 	if err == nil && len(list) == 0 {
-		err = kb.NoFile(id)
+		err = tenant.NoFile(id)
 	}
 	if err != nil {
-		return kb.File{}, err
+		return tenant.File{}, err
 	}
 	return list[0], nil
 }
 
 // read gives of stored files those that the caller may view, and whose time is not over.
-func (s files) read(ctx context.Context, from func(tenant string) ([]journal.File, error)) ([]kb.File, error) {
+func (s files) read(ctx context.Context, from func(tenant string) ([]journal.File, error)) ([]tenant.File, error) {
 	if s.cfg.Files == nil {
 		return nil, nil
 	}
 	p := callOf(ctx).principal
 	rows, err := from(p.Tenant)
-	var out []kb.File
+	var out []tenant.File
 	for _, row := range rows {
-		f, broken := kb.ReadFile(row.Data)
+		f, broken := tenant.ReadFile(row.Data)
 		if broken != nil {
 			return nil, broken
 		}
-		if f.Unexpired(s.now()) && f.Allows(p.Subject, p.Grants, kb.RoleViewer) {
+		if f.Unexpired(s.now()) && f.Allows(p.Subject, p.Grants, tenant.RoleViewer) {
 			out = append(out, f)
 		}
 	}
@@ -256,7 +257,7 @@ func (s files) DownloadFile(ctx context.Context, req *v1.DownloadFileRequest, st
 		})
 	}
 	if errors.Is(err, journal.ErrNotFound) {
-		return kb.NoFile(f.ID) // deleted since it was looked up
+		return tenant.NoFile(f.ID) // deleted since it was looked up
 	}
 	return err
 }

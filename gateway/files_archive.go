@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -64,7 +65,7 @@ func (s archives) exportFiles(e *exporter, w *archive.TenantWriter) error {
 	}
 }
 
-func archivedFile(f kb.File) archive.Document {
+func archivedFile(f tenant.File) archive.Document {
 	return archive.Document{ID: f.ID, DisplayName: f.Name, MediaType: f.MediaType, SHA256: f.SHA256, Size: f.Size, ExpireTime: f.ExpireAt, CreateTime: f.Created,
 		Metadata: map[string]string{metaPurpose: f.Purpose, metaCreator: f.By}}
 }

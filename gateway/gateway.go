@@ -22,6 +22,7 @@ import (
 	"granary.dev/granary/gateway/plain"
 	"granary.dev/granary/gateway/reference"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/tracing"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -30,7 +31,7 @@ import (
 // Sizes of messages and uploads.
 const (
 	// MaxUpload is the most bytes a document may have, as the API documents it.
-	MaxUpload = kb.MaxFileBytes
+	MaxUpload = settings.MaxFileBytes
 
 	minUploadKey     = 32
 	minPepper        = 32

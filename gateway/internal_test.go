@@ -17,6 +17,8 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -56,9 +58,9 @@ func TestEveryRPCHasAPermissionAndAHandler_B1_A7(t *testing.T) {
 }
 
 func TestRolesOpenWhatTheirScopeSays_B1(t *testing.T) {
-	tenantAdmin := []kb.Grant{{Role: kb.RoleAdmin}}
+	tenantAdmin := []tenant.Grant{{Role: tenant.RoleAdmin}}
 	for _, c := range []struct {
-		grants []kb.Grant
+		grants []tenant.Grant
 		need   permission
 		may    bool
 	}{
@@ -67,11 +69,11 @@ func TestRolesOpenWhatTheirScopeSays_B1(t *testing.T) {
 		{tenantAdmin, permission{RoleOperator, scopeCluster}, false},
 		{tenantAdmin, permission{RoleOperator, scopeTenant}, false},
 		{tenantAdmin, permission{}, false},
-		{[]kb.Grant{{Role: kb.RoleEditor, KnowledgeBase: "a"}}, permission{RoleEditor, scopeKnowledgeBase}, true},
-		{[]kb.Grant{{Role: kb.RoleEditor, KnowledgeBase: "a"}}, permission{RoleEditor, scopeAnywhere}, true},
-		{[]kb.Grant{{Role: kb.RoleEditor, KnowledgeBase: "a"}}, permission{RoleAdmin, scopeKnowledgeBase}, false},
-		{[]kb.Grant{{Role: kb.RoleAdmin, Workspace: "w"}}, permission{RoleViewer, scopeTenant}, false},
-		{[]kb.Grant{{Role: "root"}, {Role: ""}, {Role: "Admin"}}, permission{RoleViewer, scopeAnywhere}, false},
+		{[]tenant.Grant{{Role: tenant.RoleEditor, KnowledgeBase: "a"}}, permission{RoleEditor, scopeKnowledgeBase}, true},
+		{[]tenant.Grant{{Role: tenant.RoleEditor, KnowledgeBase: "a"}}, permission{RoleEditor, scopeAnywhere}, true},
+		{[]tenant.Grant{{Role: tenant.RoleEditor, KnowledgeBase: "a"}}, permission{RoleAdmin, scopeKnowledgeBase}, false},
+		{[]tenant.Grant{{Role: tenant.RoleAdmin, Workspace: "w"}}, permission{RoleViewer, scopeTenant}, false},
+		{[]tenant.Grant{{Role: "root"}, {Role: ""}, {Role: "Admin"}}, permission{RoleViewer, scopeAnywhere}, false},
 		{nil, permission{RoleViewer, scopeAnywhere}, false},
 	} {
 		if got := (Principal{Grants: c.grants}).may(c.need); got != c.may {
@@ -79,7 +81,7 @@ func TestRolesOpenWhatTheirScopeSays_B1(t *testing.T) {
 		}
 	}
 	grants := tokenGrants(Principal{Roles: []string{"root", "", "Admin", RoleEditor}, Workspace: "w"})
-	if len(grants) != 1 || grants[0] != (kb.Grant{Role: kb.RoleEditor, Workspace: "w"}) {
+	if len(grants) != 1 || grants[0] != (tenant.Grant{Role: tenant.RoleEditor, Workspace: "w"}) {
 		t.Errorf("a token's roles give %v", grants)
 	}
 }
@@ -131,7 +133,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 	p := Principal{Tenant: strings.Repeat("t", 63), Subject: strings.Repeat("s", 256)}
 	now := time.Now()
 	u := s.start(p, now)
-	for range kb.DefaultFileBytes / minPartBytes {
+	for range settings.DefaultFileBytes / minPartBytes {
 		u.Parts = append(u.Parts, newPart(journal.BlobInfo{ID: uuid.NewString(), Size: minPartBytes}))
 	}
 	token, err := s.seal(u)
@@ -140,7 +142,7 @@ func TestTheLargestUploadsTokenFitsItsField(t *testing.T) {
 	}
 	t.Logf("%d parts make a token of %d bytes", len(u.Parts), len(token))
 	back, err := s.open(p, token, now.Add(uploadLife-time.Second))
-	if err != nil || back.size() != kb.DefaultFileBytes || back.ids()[7] != u.Parts[7].id() {
+	if err != nil || back.size() != settings.DefaultFileBytes || back.ids()[7] != u.Parts[7].id() {
 		t.Errorf("%v", err)
 	}
 	if _, err := s.open(p, token, now.Add(uploadLife+time.Second)); !kb.Is(err, kb.ReasonUploadInvalid) {

@@ -6,7 +6,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -43,11 +43,11 @@ func checkPermissions(server *connect.Server, operators bool) error {
 }
 
 // tokenGrants is what a token's own roles allow: in its workspace, if it names one.
-func tokenGrants(p Principal) []kb.Grant {
-	grants := make([]kb.Grant, 0, len(p.Roles))
+func tokenGrants(p Principal) []tenant.Grant {
+	grants := make([]tenant.Grant, 0, len(p.Roles))
 	for _, r := range p.Roles {
-		if kb.ValidRole(kb.Role(r)) {
-			grants = append(grants, kb.Grant{Role: kb.Role(r), Workspace: p.Workspace})
+		if tenant.ValidRole(tenant.Role(r)) {
+			grants = append(grants, tenant.Grant{Role: tenant.Role(r), Workspace: p.Workspace})
 		}
 	}
 	return grants
@@ -57,18 +57,18 @@ func tokenGrants(p Principal) []kb.Grant {
 // nowhere is refused whatever the request names, which tells nothing of what there
 // is; a role that is held somewhere leaves the decision to the knowledge base.
 func (p Principal) may(need permission) bool {
-	role := kb.Role(need.role)
+	role := tenant.Role(need.role)
 	switch need.scope {
 	case scopeTenant:
-		return kb.AllowsTenant(p.Grants, role)
+		return tenant.AllowsTenant(p.Grants, role)
 	case scopeKnowledgeBase, scopeAnywhere:
-		return slices.ContainsFunc(p.Grants, func(g kb.Grant) bool { return g.Role.Covers(role) })
+		return slices.ContainsFunc(p.Grants, func(g tenant.Grant) bool { return g.Role.Covers(role) })
 	}
 	return false
 }
 
 // grantProtos is what a grain is told of a principal's grants.
-func grantProtos(grants []kb.Grant) []*nodev1.Grant {
+func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {
 		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}

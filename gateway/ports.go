@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -61,16 +61,16 @@ type OperatorVerifier interface {
 // Meters counts what is limited in windows of time.
 type Meters interface {
 	// Account finds what counts for a tenant. It costs a look-up; the account is kept.
-	Account(tenant string, m kb.Meter) Account
+	Account(tenant string, m tenant.Meter) Account
 }
 
 // Account counts for one tenant.
 type Account interface {
 	// Take counts one. The error is a *kb.Error when the limit is reached or cannot be
 	// read, or the context's; what is known comes with it.
-	Take(ctx context.Context) (kb.TokenState, error)
+	Take(ctx context.Context) (tenant.TokenState, error)
 	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
-	TakeForEndUser(ctx context.Context) (kb.TokenState, error)
+	TakeForEndUser(ctx context.Context) (tenant.TokenState, error)
 	// Ended reports whether there is another account by now. This one still counts, slowly.
 	Ended() bool
 }
@@ -107,7 +107,7 @@ type Principal struct {
 	// Grants say which role holds where. A verified token's are its roles, in its
 	// workspace if it names one, and what the tenant bound to its subject; an API
 	// key's are the key's.
-	Grants []kb.Grant
+	Grants []tenant.Grant
 	KeyID  string // of the API key that was shown, or that created the scoped token; "" for an access token
 
 	User   string   // the end user that the credential acts for; empty if none

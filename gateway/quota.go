@@ -9,6 +9,8 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -46,7 +48,7 @@ func (g *Gateway) countCall(ctx context.Context, info *connect.CallInfo) error {
 			take = l.account.TakeForEndUser
 		}
 		s, err := take(ctx)
-		if s.Base > 0 && s.Base < kb.Unlimited && (i == 0 || !p.Scoped) { // end users see only their token's usage
+		if s.Base > 0 && s.Base < settings.Unlimited && (i == 0 || !p.Scoped) { // end users see only their token's usage
 			l.report(info.ResponseHeader(), s)
 		}
 		if e, ok := errors.AsType[*kb.Error](err); ok && e.Reason == kb.ReasonCallLimit {
@@ -70,7 +72,7 @@ type rateLimit struct {
 // rejects costs the others nothing.
 func (g *Gateway) appendRateLimits(limits []rateLimit, p *Principal, procedure string) []rateLimit {
 	own := func(policy, id string, callsPerMinute int32, endUser bool) {
-		m := kb.CredentialMeter(id, callsPerMinute)
+		m := tenant.CredentialMeter(id, callsPerMinute)
 		limits = append(limits, rateLimit{policy, m.Period(), g.cfg.Meters.Account(p.Tenant, m), endUser})
 	}
 	if p.Scoped {
@@ -81,18 +83,18 @@ func (g *Gateway) appendRateLimits(limits []rateLimit, p *Principal, procedure s
 	}
 	calls := p.calls
 	if calls == nil {
-		calls = g.cfg.Meters.Account(p.Tenant, kb.MeterCalls)
+		calls = g.cfg.Meters.Account(p.Tenant, tenant.MeterCalls)
 	}
 	// End users decide how often a backend creates tokens, whatever the role of its key.
-	endUser := kb.IsEndUser(p.Grants) || procedure == granaryv1connect.AccessServiceCreateScopedTokenProcedure
-	return append(limits, rateLimit{"calls", kb.MeterCalls.Period(), calls, endUser})
+	endUser := tenant.IsEndUser(p.Grants) || procedure == granaryv1connect.AccessServiceCreateScopedTokenProcedure
+	return append(limits, rateLimit{"calls", tenant.MeterCalls.Period(), calls, endUser})
 }
 
 // report adds the limit to the headers: its quota, what is left, and the seconds until it is renewed.
 // Burst capacity comes on top of the quota, but no more than the quota is shown.
-func (l rateLimit) report(h *connect.Header, s kb.TokenState) {
+func (l rateLimit) report(h *connect.Header, s tenant.TokenState) {
 	if l.endUser {
-		reserve := kb.AdminReserve(s.Base)
+		reserve := tenant.AdminReserve(s.Base)
 		s.Base, s.Remaining = s.Base-reserve, max(0, s.Remaining-reserve)
 	}
 	add := func(header, first string, a int64, second string, b time.Duration) {

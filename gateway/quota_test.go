@@ -15,6 +15,8 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -34,11 +36,11 @@ type meter struct {
 type account struct {
 	*meter
 	tenant string
-	kind   kb.Meter
+	kind   tenant.Meter
 	ended  atomic.Bool
 }
 
-func (m *meter) Account(tenant string, k kb.Meter) gateway.Account {
+func (m *meter) Account(tenant string, k tenant.Meter) gateway.Account {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.opened = append(m.opened, &account{meter: m, tenant: tenant, kind: k})
@@ -47,23 +49,23 @@ func (m *meter) Account(tenant string, k kb.Meter) gateway.Account {
 
 func (a *account) Ended() bool { return a.ended.Load() }
 
-func (a *account) Take(context.Context) (kb.TokenState, error) {
-	m, tenant := a.meter, a.tenant
+func (a *account) Take(context.Context) (tenant.TokenState, error) {
+	m, tenantID := a.meter, a.tenant
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if a.kind != kb.MeterCalls || m.fail != nil {
-		return kb.TokenState{}, m.fail
+	if a.kind != tenant.MeterCalls || m.fail != nil {
+		return tenant.TokenState{}, m.fail
 	}
-	s := kb.TokenState{Base: m.base, Reset: 90*time.Second - time.Millisecond}
-	if m.used[tenant] >= m.limit {
+	s := tenant.TokenState{Base: m.base, Reset: 90*time.Second - time.Millisecond}
+	if m.used[tenantID] >= m.limit {
 		return s, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonCallLimit, "The limit of %d API calls an hour is reached.", m.base).After(1500 * time.Millisecond)
 	}
-	m.used[tenant]++
-	s.Remaining = m.limit - m.used[tenant]
+	m.used[tenantID]++
+	s.Remaining = m.limit - m.used[tenantID]
 	return s, nil
 }
 
-func (a *account) TakeForEndUser(ctx context.Context) (kb.TokenState, error) { return a.Take(ctx) }
+func (a *account) TakeForEndUser(ctx context.Context) (tenant.TokenState, error) { return a.Take(ctx) }
 
 func (m *meter) of(tenant string) int64 {
 	m.mu.Lock()
@@ -178,7 +180,7 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 	}
 	open := start(t, func(c *gateway.Config) {
 		c.AllowedOrigins = []string{"https://console.example.com"}
-		c.Meters = &meter{used: map[string]int64{}, base: kb.Unlimited, limit: kb.Unlimited}
+		c.Meters = &meter{used: map[string]int64{}, base: settings.Unlimited, limit: settings.Unlimited}
 	})
 	open.grains.answer(knowledgeBaseReply("handbook", 1))
 	res, _ = open.post(open.token("viewer"), getKB, `{"name":"handbook"}`, "Origin", "https://console.example.com")

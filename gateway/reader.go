@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -46,7 +47,9 @@ func (p Principal) principals() []string {
 }
 
 // seesAllDocuments reports whether the principal bypasses the access rules of every knowledge base.
-func (p Principal) seesAllDocuments() bool { return !p.Scoped && kb.SeesAllDocuments(p.Grants, "", "") }
+func (p Principal) seesAllDocuments() bool {
+	return !p.Scoped && tenant.SeesAllDocuments(p.Grants, "", "")
+}
 
 // expand adds the groups of the tenant's directory to a credential's principals. It also returns the tenant's answer, which
 // has the roles that are bound to the groups, or nil if the tenant has no groups.

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/origin"
 	"granary.dev/granary/gateway/scopedtoken"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -69,7 +70,7 @@ func (g *Gateway) admitClaims(ctx context.Context, claims *nodev1.ScopedTokenCla
 // delegate sets a scoped token's grants to what its parent may delegate: as an admin, or as an API key with that
 // permission. parent is what the tenant says of the parent.
 func (g *Gateway) delegate(ctx context.Context, p *Principal, parent *nodev1.Access) error {
-	held, need := accessGrants(parent), kb.RoleAdmin
+	held, need := accessGrants(parent), tenant.RoleAdmin
 	if p.claims.GetParentKeyId() == "" {
 		token := Principal{Tenant: p.Tenant, Subject: p.claims.GetParentSubject(), Roles: p.claims.GetParentRoles(), Workspace: p.claims.GetParentWorkspace()}
 		token.Grants = append(tokenGrants(token), boundGrants(token, parent)...)
@@ -79,18 +80,18 @@ func (g *Gateway) delegate(ctx context.Context, p *Principal, parent *nodev1.Acc
 		}
 		held, p.asked = token.Grants, token.asked
 	} else if parent.GetKey().GetCreateScopedTokens() {
-		need = kb.RoleViewer
+		need = tenant.RoleViewer
 	}
 	p.Grants = scopedGrants(p.claims, held, need)
 	return nil
 }
 
 // scopedGrants returns the viewer role in each knowledge base of a token where its parent holds the needed role.
-func scopedGrants(claims *nodev1.ScopedTokenClaims, held []kb.Grant, need kb.Role) []kb.Grant {
-	var grants []kb.Grant
+func scopedGrants(claims *nodev1.ScopedTokenClaims, held []tenant.Grant, need tenant.Role) []tenant.Grant {
+	var grants []tenant.Grant
 	for _, id := range claims.GetScope().GetKnowledgeBases() {
 		for _, h := range held {
-			g := kb.Grant{Role: kb.RoleViewer, Workspace: h.Workspace, KnowledgeBase: id}
+			g := tenant.Grant{Role: tenant.RoleViewer, Workspace: h.Workspace, KnowledgeBase: id}
 			if h.Role.Covers(need) && cmp.Or(h.KnowledgeBase, id) == id && !slices.Contains(grants, g) {
 				grants = append(grants, g)
 			}

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/gateway/origin"
 	"granary.dev/granary/gateway/scopedtoken"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -105,7 +106,7 @@ func (s access) checkDelegation(ctx context.Context, claims *nodev1.ScopedTokenC
 		if err != nil {
 			return err
 		}
-		if !kb.AllowsKB(holder.Grants, kb.RoleViewer, kb.WorkspaceOr(reply.GetKnowledgeBase().GetWorkspace()), id) {
+		if !tenant.AllowsKB(holder.Grants, tenant.RoleViewer, kb.WorkspaceOr(reply.GetKnowledgeBase().GetWorkspace()), id) {
 			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "A scoped token acts for any user, so %s cannot create one. "+
 				"It needs the admin role in knowledge base %q, or must be an API key with create_scoped_tokens (granary key create --scoped-tokens).",
 				parent.Subject, id).With("required_role", RoleAdmin)

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -142,7 +143,7 @@ func (g *Gateway) standingOf(ctx context.Context, id callerID, e *standing) (t t
 	now := g.now()
 	e.mu.Lock()
 	if m := g.cfg.Meters; m != nil && (e.calls == nil || e.calls.Ended()) {
-		e.calls = m.Account(id.tenant, kb.MeterCalls)
+		e.calls = m.Account(id.tenant, tenant.MeterCalls)
 	}
 	t.calls = e.calls
 	age := since(e.sent, now)
@@ -261,8 +262,8 @@ func (p *Principal) meet(a *nodev1.Access, asked time.Time) {
 
 // boundGrants is what is bound to a token's subject: inside its workspace, if the
 // token names one.
-func boundGrants(p Principal, a *nodev1.Access) []kb.Grant {
-	var grants []kb.Grant
+func boundGrants(p Principal, a *nodev1.Access) []tenant.Grant {
+	var grants []tenant.Grant
 	for _, b := range accessGrants(a) {
 		if p.Workspace != "" {
 			if b.Workspace != "" && b.Workspace != p.Workspace {
@@ -275,10 +276,10 @@ func boundGrants(p Principal, a *nodev1.Access) []kb.Grant {
 	return grants
 }
 
-func accessGrants(a *nodev1.Access) []kb.Grant {
-	grants := make([]kb.Grant, len(a.GetGrants()))
+func accessGrants(a *nodev1.Access) []tenant.Grant {
+	grants := make([]tenant.Grant, len(a.GetGrants()))
 	for i, g := range a.GetGrants() {
-		grants[i] = kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+		grants[i] = tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 	}
 	return grants
 }
@@ -291,5 +292,5 @@ func (g *Gateway) admitTenant(a *nodev1.Access) error {
 	if a.GetUnknownTenant() && g.cfg.RefuseUnknownTenants {
 		return errUnknownTenant
 	}
-	return kb.TenantState(a.GetState()).Admits()
+	return tenant.State(a.GetState()).Admits()
 }

@@ -18,6 +18,7 @@ import (
 
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -132,7 +133,7 @@ func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
 		o.set(func(o *oracle) { o.err = errors.New("away") })
 		time.Sleep(standingLife)
 		out("away")
-		if p, err := g.admitToken(t.Context(), search, token); err != nil || !p.unproven || len(p.Grants) != 1 || p.Grants[0].Role != kb.RoleEditor {
+		if p, err := g.admitToken(t.Context(), search, token); err != nil || !p.unproven || len(p.Grants) != 1 || p.Grants[0].Role != tenant.RoleEditor {
 			t.Errorf("a token that searches has its own roles only: %+v %v", p, err)
 		}
 		asked := o.asked.Load()

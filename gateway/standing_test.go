@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -85,11 +86,11 @@ func (r *registry) script(_ context.Context, a asked) (proto.Message, error) {
 		}
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Done{Done: &nodev1.Done{}}}, nil
 	}
-	var grants []kb.Grant
+	var grants []tenant.Grant
 	for _, g := range a.kb().GetHeader().GetGrants() {
-		grants = append(grants, kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()})
+		grants = append(grants, tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase()})
 	}
-	if !kb.AllowsKB(grants, kb.RoleViewer, kb.DefaultWorkspace, a.id) {
+	if !tenant.AllowsKB(grants, tenant.RoleViewer, kb.DefaultWorkspace, a.id) {
 		return refuse(int32(kb.CodeNotFound), kb.ReasonKnowledgeBaseNotFound, "not here"), nil
 	}
 	if a.kb().GetSearch() != nil {

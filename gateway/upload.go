@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -84,7 +85,7 @@ func (s documents) receive(ctx context.Context, next func() ([]byte, error), roo
 // largest tells how large a document or a file may become that has size bytes so far, or
 // refuses it. The tenant is asked only about what not every tenant may have.
 func (s documents) largest(ctx context.Context, size int64) (int64, error) {
-	most := min(s.cfg.MaxUpload, kb.DefaultFileBytes)
+	most := min(s.cfg.MaxUpload, settings.DefaultFileBytes)
 	if size > most && size <= s.cfg.MaxUpload {
 		ctx, cancel := context.WithTimeout(ctx, defaultUnaryTime)
 		defer cancel()
@@ -102,5 +103,5 @@ func (s documents) largest(ctx context.Context, size int64) (int64, error) {
 
 // largest is what a document or a file of a tenant may have.
 func (c *Config) largest(t *v1.TenantLimits) int64 {
-	return min(c.MaxUpload, max(t.GetFileBytes(), kb.DefaultFileBytes)) // nodes of the first release do not tell
+	return min(c.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes)) // nodes of the first release do not tell
 }

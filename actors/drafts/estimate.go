@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -125,7 +126,7 @@ type DryRun struct {
 	Live       []string // live attempts of the documents that would change, by source
 	AddedBytes int64    // additional storage in bytes
 	Refusal    *kb.Error
-	Limits     kb.Limits
+	Limits     settings.Limits
 }
 
 // total adds up all sources. A chunk that occurs in several sources is embedded, and counted, once.

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -38,7 +39,7 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 	}
 	out := &granaryv1.PreviewDraftResponse{Source: r.sourceProto(ID(q.GetName()), s), ChunkCount: int32(len(chunks)),
 		Text: sliceText(parsed.Text, q.GetTextOffset(), int(q.GetTextBytes())),
-		Chunking: wire.ConfigProto(kb.Config{Chunking: kb.ChunkingConfig{TargetWords: &opt.TargetWords, MaxWords: &opt.MaxWords,
+		Chunking: wire.ConfigProto(settings.Config{Chunking: settings.ChunkingConfig{TargetWords: &opt.TargetWords, MaxWords: &opt.MaxWords,
 			OverlapSentences: &opt.OverlapSentences}}).GetChunking()}
 	from := min(int(at), len(chunks))
 	to := min(from+wire.PageSize(q.GetPageSize(), 500), len(chunks))

@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 )
@@ -27,8 +28,8 @@ type Reader struct {
 	*Manager
 	job       ingest.Job // template for parsing and forecasting
 	newPermit func(lost func()) *sched.Permit
-	overrides kb.ChunkingConfig // chunking settings of the call
-	resolve   func(kb.Config) kb.Effective
+	overrides settings.ChunkingConfig // chunking settings of the call
+	resolve   func(settings.Config) settings.Effective
 	maxRuns   int // sources read at a time
 
 	judge   func(context.Context, []*kb.DraftSource) (*DryRun, error)
@@ -47,11 +48,11 @@ type reading struct {
 type ReaderOptions struct {
 	Model     *models.Model
 	PermitKey sched.PermitKey
-	MaxRuns   int               // sources read at a time
-	MaxSlots  int               // the tenant's concurrency limit
-	Chunking  kb.ChunkingConfig // settings to try
+	MaxRuns   int                     // sources read at a time
+	MaxSlots  int                     // the tenant's concurrency limit
+	Chunking  settings.ChunkingConfig // settings to try
 	// Resolve applies the configuration layers below those of a call.
-	Resolve func(kb.Config) kb.Effective
+	Resolve func(settings.Config) settings.Effective
 	// Judge asks the knowledge base what committing these sources would do.
 	Judge func(ctx context.Context, sources []*kb.DraftSource) (*DryRun, error)
 }
@@ -72,12 +73,12 @@ func (r *Reader) Finish() {
 }
 
 // chunking returns the settings for a source: those of the call override those of the source.
-func (r *Reader) chunking(s *kb.DraftSource) kb.ChunkingConfig {
+func (r *Reader) chunking(s *kb.DraftSource) settings.ChunkingConfig {
 	return OverrideChunking(s.Chunking, r.overrides)
 }
 
 // OverrideChunking returns own with the fields that are set in overrides replaced. own may be nil.
-func OverrideChunking(own *kb.ChunkingConfig, overrides kb.ChunkingConfig) kb.ChunkingConfig {
+func OverrideChunking(own *settings.ChunkingConfig, overrides settings.ChunkingConfig) settings.ChunkingConfig {
 	if own == nil {
 		return overrides
 	}
@@ -93,8 +94,8 @@ func OverrideChunking(own *kb.ChunkingConfig, overrides kb.ChunkingConfig) kb.Ch
 
 // chunkOptions resolves and validates the chunking settings of a source.
 func (r *Reader) chunkOptions(s *kb.DraftSource) (chunk.Options, error) {
-	eff := r.resolve(kb.Config{Chunking: r.chunking(s)})
-	return ingest.ChunkOptions(eff), eff.ValidateEffective()
+	eff := r.resolve(settings.Config{Chunking: r.chunking(s)})
+	return ingest.ChunkOptions(eff), kb.ConfigError(eff.Violations())
 }
 
 // startReading starts reading a source, or joins a reading that is in progress.

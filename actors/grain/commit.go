@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -101,7 +103,7 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 	w := &Write{Events: make([]journal.Event, len(events))}
 	now, hash := c.cfg.Now(), c.hash
 	for i, ev := range events {
-		typ, data, err := kb.EncodeEvent(ev)
+		typ, data, err := event.Encode(ev)
 		if err != nil {
 			return nil, err
 		}
@@ -122,9 +124,9 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 			w.claim = append(w.claim, blob)
 		}
 		switch ev := ev.(type) {
-		case *kb.FileAdded:
+		case *tenant.FileAdded:
 			w.files = append(w.files, journal.File{ID: ev.ID, Expires: ev.ExpireAt, Data: data})
-		case *kb.FileDeleteRequested:
+		case *tenant.FileDeleteRequested:
 			w.droppedFiles = append(w.droppedFiles, ev.ID)
 		}
 	}
@@ -156,7 +158,7 @@ func claimedBlob(e kb.Event) string {
 			return "" // the tenant owns the blobs of files
 		}
 		return e.Source.Blob
-	case *kb.FileAdded:
+	case *tenant.FileAdded:
 		return e.Blob
 	case *kb.DocumentFetched:
 		return e.Source.Blob

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
 )
 
 // loadedMsg is the result of a load.
@@ -121,7 +121,7 @@ func (c *Core) replay(ctx context.Context, s State, chain *journal.Chain, head i
 			if err := chain.Follow(c.id, e); err != nil {
 				return err
 			}
-			ev, err := kb.DecodeEvent(e.Type, e.Data)
+			ev, err := event.Decode(e.Type, e.Data)
 			if err != nil {
 				return err
 			}

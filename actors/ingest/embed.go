@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -250,7 +251,7 @@ func (j *Job) awaitRateLimit(ctx context.Context) error {
 		j.watch.stop()
 		defer j.watch.start()
 	}
-	return j.Pipeline.Meters.Wait(ctx, j.Scope.Tenant, kb.MeterVectors, func(until time.Time) {
+	return j.Pipeline.Meters.Wait(ctx, j.Scope.Tenant, tenant.MeterVectors, func(until time.Time) {
 		s := &StageReport{RunID: j.id(), State: kb.StateEmbedding, Fraction: j.fraction}
 		if !until.IsZero() {
 			s.Wait = Wait{Reason: kb.ReasonVectorLimit, Until: until}

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 )
@@ -166,7 +167,7 @@ func (j *Job) calibrate(ctx context.Context, concurrency int, sampleTexts func()
 			return false
 		}
 		if meters := j.Pipeline.Meters; meters != nil {
-			if _, err := meters.Take(ctx, j.Scope.Tenant, kb.MeterVectors); err != nil {
+			if _, err := meters.Take(ctx, j.Scope.Tenant, tenant.MeterVectors); err != nil {
 				return false
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/parse"
@@ -77,7 +78,7 @@ func (f *fixture) run() (names []string, last any) {
 	doc := f.doc
 	permits := sched.NewPermitPool(sched.PoolConfig{})
 	job := Job{Pipeline: f.pipeline, Model: &models.Model{Embedder: f}, Scope: testScope, Fence: f.fence, KB: "docs", Doc: &doc,
-		Options: ChunkOptions(kb.Resolve(kb.BuiltIn("test"), kb.Config{}, kb.Config{}, kb.Config{})), MaxSlots: 1,
+		Options: ChunkOptions(settings.Resolve(settings.BuiltIn("test"), settings.Config{}, settings.Config{}, settings.Config{})), MaxSlots: 1,
 		Permit: permits.NewPermit(permits.Key("acme", "n1"), "docs", kb.PendingKeywordIndex, 1, nil)}
 	job.Report = func(report any) {
 		names, last = append(names, f.receive(report)), report

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/unpack"
 	"granary.dev/granary/internal/tracing"
@@ -47,10 +48,10 @@ type Fetcher interface {
 type Meters interface {
 	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the
 	// context's.
-	Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
+	Take(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error)
 	// Wait counts one operation, waiting until the limit allows it. It calls waits with the expected end
 	// of a wait, and with the zero time when the wait is over. The error is the context's.
-	Wait(ctx context.Context, tenant string, m kb.Meter, waits func(until time.Time)) error
+	Wait(ctx context.Context, tenant string, m tenant.Meter, waits func(until time.Time)) error
 }
 
 // BlobStore is the part of [journal.BlobStore] that runs use.

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/markdown"
@@ -156,7 +157,7 @@ func ContentOf(p *pipeline.Parsed) kb.Content {
 }
 
 // ChunkOptions converts an effective configuration into options for the chunker.
-func ChunkOptions(eff kb.Effective) chunk.Options {
+func ChunkOptions(eff settings.Effective) chunk.Options {
 	opt := chunk.DefaultOptions()
 	opt.TargetWords, opt.MaxWords, opt.OverlapSentences = eff.TargetWords, eff.MaxWords, eff.OverlapSentences
 	opt.TargetWords = min(opt.TargetWords, opt.MaxWords) // they may come from two layers, of which one changed after validation

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -75,27 +76,27 @@ func (g *kbGrain) authorize(m *nodev1.KnowledgeBaseCall) error {
 	if h.GetInternal() {
 		return nil
 	}
-	grants, need, id := wire.GrantsOf(h), kb.Role(h.GetRequiredRole()), g.ID().ID
+	grants, need, id := wire.GrantsOf(h), tenant.Role(h.GetRequiredRole()), g.ID().ID
 	create := m.GetCreate()
 	if create == nil {
 		create = m.GetBeginImport().GetCreate()
 	}
 	if create != nil {
-		if !kb.AllowsKB(grants, need, kb.WorkspaceOr(create.GetWorkspace()), id) {
+		if !tenant.AllowsKB(grants, need, kb.WorkspaceOr(create.GetWorkspace()), id) {
 			return wire.PermissionError(need)
 		}
 		return nil
 	}
-	if !kb.AllowsKB(grants, kb.RoleViewer, g.kb.Workspace(), id) {
+	if !tenant.AllowsKB(grants, tenant.RoleViewer, g.kb.Workspace(), id) {
 		return g.kb.NoKnowledgeBase()
 	}
-	if !kb.AllowsKB(grants, need, g.kb.Workspace(), id) {
+	if !tenant.AllowsKB(grants, need, g.kb.Workspace(), id) {
 		return wire.PermissionError(need)
 	}
 	if u := m.GetUpdate(); slices.Contains(u.GetUpdateMask().GetPaths(), pathWorkspace) {
 		for _, w := range []string{g.kb.Workspace(), kb.WorkspaceOr(u.GetKnowledgeBase().GetWorkspace())} {
-			if !kb.AllowsKB(grants, kb.RoleAdmin, w, id) {
-				return wire.PermissionError(kb.RoleAdmin)
+			if !tenant.AllowsKB(grants, tenant.RoleAdmin, w, id) {
+				return wire.PermissionError(tenant.RoleAdmin)
 			}
 		}
 	}

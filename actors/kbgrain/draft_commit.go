@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -102,7 +103,7 @@ func (g *kbGrain) decideCommitDraft(r *granaryv1.CommitDraftRequest, sources []*
 		return decision{}, err
 	}
 	if override == nil {
-		override = &kb.ChunkingConfig{}
+		override = &settings.ChunkingConfig{}
 	}
 	list, err := g.draftAdditions(sources, *override)
 	if err != nil {
@@ -133,7 +134,7 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) 
 		return nil, err
 	}
 	j := &drafts.DryRun{Effects: make([]granaryv1.DraftEffect, len(sources)), Live: make([]string, len(sources)), Limits: g.work.settings.limits()}
-	list, err := g.draftAdditions(sources, kb.ChunkingConfig{})
+	list, err := g.draftAdditions(sources, settings.ChunkingConfig{})
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +145,7 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) 
 	if err != nil {
 		j.Refusal, _ = errors.AsType[*kb.Error](withSourceName(sources, err))
 		for i := range list {
-			list[i].Limits = kb.Limits{DocumentsPerKB: kb.Unlimited, StorageBytes: 1 << 60}
+			list[i].Limits = settings.Limits{DocumentsPerKB: settings.Unlimited, StorageBytes: 1 << 60}
 		}
 		added, _ = g.kb.AddAll(list) // empty if something other than a limit refuses
 	}
@@ -167,14 +168,14 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) 
 }
 
 // draftAdditions returns the requests that would add a draft's sources now.
-func (g *kbGrain) draftAdditions(sources []*kb.DraftSource, override kb.ChunkingConfig) ([]kb.AddRequest, error) {
+func (g *kbGrain) draftAdditions(sources []*kb.DraftSource, override settings.ChunkingConfig) ([]kb.AddRequest, error) {
 	out := make([]kb.AddRequest, len(sources))
 	for i, s := range sources {
-		if out[i] = g.completeRequest(s.Request()); override == (kb.ChunkingConfig{}) {
+		if out[i] = g.completeRequest(s.Request()); override == (settings.ChunkingConfig{}) {
 			continue
 		}
 		c := drafts.OverrideChunking(s.Chunking, override)
-		if err := g.work.settings.checkConfig(g.kb.Config(), kb.Config{Chunking: c}); err != nil {
+		if err := g.work.settings.checkConfig(g.kb.Config(), settings.Config{Chunking: c}); err != nil {
 			return nil, err
 		}
 		out[i].Chunking = &c

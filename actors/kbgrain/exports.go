@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -177,7 +178,7 @@ func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDoc
 			TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types), Origin: d.Origin, OnDuplicate: granaryv1.OnDuplicate(d.OnDuplicate)},
 		Source: &nodev1.SourceRef{Blob: d.Source.Blob, SizeBytes: d.Source.Size, Sha256: d.Source.SHA256, Url: d.Link(), File: d.Source.File}}
 	if d.Chunking != nil {
-		out.Spec.Chunking = wire.ConfigProto(kb.Config{Chunking: *d.Chunking}).GetChunking()
+		out.Spec.Chunking = wire.ConfigProto(settings.Config{Chunking: *d.Chunking}).GetChunking()
 	}
 	return out
 }

@@ -8,7 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -41,13 +41,13 @@ func (g *kbGrain) resolveFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []
 	if !g.requireExists(c) {
 		return
 	}
-	files := make(map[string]kb.File, len(ids))
+	files := make(map[string]tenant.File, len(ids))
 	g.ensureWork().lookups.run(c, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, grain.CommitTimeout)
 		defer cancel()
 		rows, err := g.cfg.Files.UseFiles(ctx, g.ID(), ids)
 		for i := 0; err == nil && i < len(rows); i++ {
-			files[rows[i].ID], err = kb.ReadFile(rows[i].Data)
+			files[rows[i].ID], err = tenant.ReadFile(rows[i].Data)
 		}
 		return err
 	}, func(err error) {
@@ -66,7 +66,7 @@ func (g *kbGrain) resolveFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []
 }
 
 // withFiles returns a copy of the call with its files filled in. The caller needs permission to view them.
-func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]kb.File) (*nodev1.KnowledgeBaseCall, error) {
+func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.File) (*nodev1.KnowledgeBaseCall, error) {
 	m = proto.CloneOf(m) // the sender may retry with the original
 	h := m.GetHeader()
 	for _, a := range additionsOf(m) {
@@ -75,8 +75,8 @@ func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]kb.Fil
 			continue
 		}
 		f, ok := files[id]
-		if !ok || !f.Unexpired(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleViewer) {
-			return nil, kb.NoFile(id)
+		if !ok || !f.Unexpired(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleViewer) {
+			return nil, tenant.NoFile(id)
 		}
 		a.Source = &nodev1.SourceRef{File: id, Blob: f.Blob, SizeBytes: f.Size, Sha256: f.SHA256}
 		spec := a.GetSpec()
@@ -95,7 +95,7 @@ func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]kb.Fil
 // checkFileExists refuses a source whose file was deleted after it was looked up.
 func (g *kbGrain) checkFileExists(src *nodev1.SourceRef) error {
 	if id := src.GetFile(); id != "" && g.ensureWork().deletedFiles[id] {
-		return kb.NoFile(id)
+		return tenant.NoFile(id)
 	}
 	return nil
 }

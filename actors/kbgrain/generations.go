@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/embed"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -31,7 +32,7 @@ func (b *base) recordedModel() string { return cmp.Or(b.kb.Model(), b.servingMod
 // chooseModel returns the model that the knowledge base should have with its own configuration: the one named
 // there, or else the server's default. The tenant's default counts only if the knowledge base has it already.
 // A knowledge base neither gets nor loses a local model without a request.
-func (b *base) chooseModel(own kb.Config, tenantDefault *string) string {
+func (b *base) chooseModel(own settings.Config, tenantDefault *string) string {
 	current, offered := b.recordedModel(), b.cfg.Models
 	if m := own.Embedding.Model; m != nil && offered.Offers(*m) {
 		if embed.NamesModel(*m, current) {
@@ -45,7 +46,7 @@ func (b *base) chooseModel(own kb.Config, tenantDefault *string) string {
 	return offered.Default.Name()
 }
 
-func (r *rebuilder) targetModel(own kb.Config) string {
+func (r *rebuilder) targetModel(own settings.Config) string {
 	return r.chooseModel(own, r.settings.defaultModel())
 }
 
@@ -186,13 +187,13 @@ func (r *rebuilder) collectUnusedVectors() {
 
 // decideConfigChange validates a new configuration and returns the generation events that follow from it. An
 // unchanged model is not validated again, because the server may no longer offer it.
-func (r *rebuilder) decideConfigChange(c kb.Config) ([]kb.Event, error) {
+func (r *rebuilder) decideConfigChange(c settings.Config) ([]kb.Event, error) {
 	old, m := r.kb.Config(), c.Embedding.Model
 	check := c
 	if m != nil && old.Embedding.Model != nil && *old.Embedding.Model == *m {
 		check.Embedding.Model = nil
 	}
-	if err := r.settings.checkConfig(check, kb.Config{}); err != nil {
+	if err := r.settings.checkConfig(check, settings.Config{}); err != nil {
 		return nil, err
 	}
 	want, next := r.targetModel(c), r.kb.Building()
@@ -220,7 +221,7 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	if m := req.GetModel(); m != "" {
 		if own.Embedding.Model == nil || *own.Embedding.Model != m {
 			own.Embedding.Model = &m
-			if err := r.settings.checkConfig(own, kb.Config{}); err != nil {
+			if err := r.settings.checkConfig(own, settings.Config{}); err != nil {
 				return nil, err
 			}
 			changed, err := r.kb.Update("", kb.Patch{Config: own}, []string{"config.embedding.model"})
@@ -229,7 +230,7 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 			}
 			events = changed
 		} else if !r.cfg.Models.Offers(m) {
-			return nil, r.settings.checkConfig(own, kb.Config{})
+			return nil, r.settings.checkConfig(own, settings.Config{})
 		}
 		want = r.cfg.Models.Named(m).Name()
 	}
@@ -239,8 +240,8 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	}
 	next := kb.Generation{Model: want, Vectors: store, Hold: req.GetHold()}
 	if req.GetRechunk() || req.GetModel() == "" && req.GetVectors() == "" {
-		e := r.settings.effective(kb.Config{})
-		next.Chunking = &kb.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences}
+		e := r.settings.effective(settings.Config{})
+		next.Chunking = &settings.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences}
 	}
 	var more []kb.Event
 	if next.Chunking != nil || want != r.recordedModel() || store != r.kb.Serving().Vectors {
@@ -325,7 +326,7 @@ func generationProto(kbID string, gen *kb.Generation, state granaryv1.Generation
 	out := &granaryv1.Generation{Number: gen.ID, State: state, Model: gen.Model, Vectors: cmp.Or(gen.Vectors, embeddedVectors), DocumentCount: int64(all), BuiltCount: int64(built), Hold: gen.Hold,
 		BeginTime: wire.Timestamp(gen.Begun), ServeTime: wire.Timestamp(gen.Promoted), ExpireTime: wire.Timestamp(gen.Until), KeptCount: int64(len(gen.Kept) + gen.KeptMore)}
 	if gen.Chunking != nil {
-		out.Chunking = wire.ConfigProto(kb.Config{Chunking: *gen.Chunking}).GetChunking()
+		out.Chunking = wire.ConfigProto(settings.Config{Chunking: *gen.Chunking}).GetChunking()
 	}
 	for _, k := range gen.Kept {
 		out.Kept = append(out.Kept, &granaryv1.KeptChunks{Document: wire.DocumentName(kbID, k.Document), Reason: k.Error.Reason, Message: k.Error.Message})

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -35,7 +36,7 @@ func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) 
 		}
 		out := &granaryv1.ListDocumentEventsResponse{Truncated: stored[0].Seq != d.CreatedSeq}
 		for _, e := range stored {
-			event, err := kb.DecodeEvent(e.Type, e.Data)
+			event, err := event.Decode(e.Type, e.Data)
 			if err != nil {
 				return nil, err
 			}
@@ -162,7 +163,7 @@ func (l *revisionList) keepVisible(visible func(id string, revision int64) bool)
 
 func (l *revisionList) visit(e journal.Event) error {
 	l.next = e.Seq - 1
-	event, err := kb.DecodeEvent(e.Type, e.Data)
+	event, err := event.Decode(e.Type, e.Data)
 	if only := l.request.GetDocumentId(); err != nil || only != "" && kb.Subject(event) != only {
 		return err
 	}

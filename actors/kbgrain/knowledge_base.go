@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/internal/ids"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -27,7 +28,7 @@ func (g *kbGrain) knowledgeBaseReply() *nodev1.KnowledgeBaseReply {
 // knowledgeBaseProto returns the knowledge base as clients see it. The tenant's settings must be loaded.
 func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	s := &g.work.settings
-	eff := s.effective(kb.Config{})
+	eff := s.effective(settings.Config{})
 	out := &granaryv1.KnowledgeBase{
 		Name: wire.KBName(g.ID().ID), Uid: g.kb.UID(), DisplayName: g.kb.DisplayName(), Description: g.kb.Description(),
 		Config: wire.ConfigProto(g.kb.Config()), EffectiveConfig: wire.EffectiveProto(eff, g.kb.ConfigVersion(), s.version()),
@@ -74,7 +75,7 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 		return decision{}, err
 	}
 	config := wire.ConfigOf(r.GetConfig())
-	if err := g.work.settings.checkConfig(config, kb.Config{}); err != nil {
+	if err := g.work.settings.checkConfig(config, settings.Config{}); err != nil {
 		return decision{}, err
 	}
 	events, err := g.kb.Create(ids.NewUID(g.cfg.Format()), kb.Patch{DisplayName: r.GetDisplayName(), Description: r.GetDescription(),

@@ -10,7 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -63,7 +63,7 @@ type notifier struct {
 func (n *notifier) track(w *grain.Write) {
 	b := n.backlog
 	for _, e := range w.Events {
-		typ := kb.WebhookEventType(e.Type)
+		typ := tenant.WebhookEventType(e.Type)
 		if typ == "" {
 			continue
 		}
@@ -82,12 +82,12 @@ func (n *notifier) track(w *grain.Write) {
 // isSubscribed reports whether a webhook wants this event type. Until the settings are loaded, it assumes so.
 func (n *notifier) isSubscribed(eventType string) bool {
 	return !n.settings.isLoaded() ||
-		slices.ContainsFunc(n.settings.webhooks(), func(w kb.WebhookFilter) bool { return w.Matches(eventType, n.ID().ID) })
+		slices.ContainsFunc(n.settings.webhooks(), func(w tenant.WebhookFilter) bool { return w.Matches(eventType, n.ID().ID) })
 }
 
 // hasWebhooks reports whether any webhook covers this knowledge base.
 func (n *notifier) hasWebhooks() bool {
-	return slices.ContainsFunc(n.settings.webhooks(), func(w kb.WebhookFilter) bool { return w.Covers(n.ID().ID) })
+	return slices.ContainsFunc(n.settings.webhooks(), func(w tenant.WebhookFilter) bool { return w.Covers(n.ID().ID) })
 }
 
 // confirmSkipped is called when the tenant pushes its webhooks. The events skipped until then were not wanted.
@@ -95,9 +95,9 @@ func (n *notifier) confirmSkipped() { n.backlog.skipped = 0 }
 
 // reviewSkipped is called after the settings were fetched. If the webhooks differ from the known ones, a push
 // was lost, and the events skipped since the last confirmation are reported after all.
-func (n *notifier) reviewSkipped(known []kb.WebhookFilter) {
+func (n *notifier) reviewSkipped(known []tenant.WebhookFilter) {
 	b, now := n.backlog, n.settings.webhooks()
-	same := slices.EqualFunc(known, now, func(a, b kb.WebhookFilter) bool {
+	same := slices.EqualFunc(known, now, func(a, b tenant.WebhookFilter) bool {
 		return slices.Equal(a.EventTypes, b.EventTypes) && slices.Equal(a.KnowledgeBases, b.KnowledgeBases)
 	})
 	if !same && b.first == 0 && n.hasWebhooks() {

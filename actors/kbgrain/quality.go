@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -234,7 +235,7 @@ func testRunReply(run kb.TestRunMark, results []kb.TestResult) *nodev1.Knowledge
 
 func testRunProto(r kb.TestRunMark) *granaryv1.TestRun {
 	return &granaryv1.TestRun{Number: int32(r.Number), Label: r.Label, CreateTime: wire.Timestamp(r.At), Revision: r.Revision,
-		Retrieval: wire.ConfigProto(kb.Config{Retrieval: r.Retrieval}).GetRetrieval(), Model: r.Model, QuestionsHash: r.QuestionsHash,
+		Retrieval: wire.ConfigProto(settings.Config{Retrieval: r.Retrieval}).GetRetrieval(), Model: r.Model, QuestionsHash: r.QuestionsHash,
 		QuestionCount: int32(r.Score.Questions), HitRate: r.Score.HitRate, FirstHitRate: r.Score.FirstHitRate, MeanRank: r.Score.MeanRank,
 		MeanReciprocalRank: r.Score.MeanReciprocalRank, FallbackCount: int32(r.Fallbacks), Unsettled: r.Unsettled}
 }

@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -158,7 +159,7 @@ func (q *storageQuota) returnSurplus() {
 	s := q.grant
 	send := s.overstated
 	if s.known && q.settings.isLoaded() {
-		block := kb.StorageBlock(q.settings.limits().StorageBytes)
+		block := tenant.StorageBlock(q.settings.limits().StorageBytes)
 		if keep := s.used(q.kb) + block; s.held > keep+block {
 			s.held, send = keep, true
 		}

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -250,7 +251,7 @@ func (r *rebuilder) launch(ctx context.Context, b *ingest.Build) {
 
 // newJob describes the build of one document for a generation.
 func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Permit) ingest.Job {
-	var own, call kb.Config
+	var own, call settings.Config
 	if gen.Chunking != nil {
 		own.Chunking = *gen.Chunking
 	}

@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -93,7 +94,7 @@ func wholeKnowledgeBaseError() error {
 
 // seesAll reports whether a caller has the permission to see all documents. A scoped token never has it.
 func (b *base) seesAll(h *nodev1.Header) bool {
-	return h.GetInternal() || h.GetScopedCaller() == nil && kb.SeesAllDocuments(wire.GrantsOf(h), b.kb.Workspace(), b.ID().ID)
+	return h.GetInternal() || h.GetScopedCaller() == nil && tenant.SeesAllDocuments(wire.GrantsOf(h), b.kb.Workspace(), b.ID().ID)
 }
 
 // readerOf returns the identity that access rules are checked against, or nil if they do not apply to the call.

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/supervise"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // runnerHost is what the runner needs of the grain.
@@ -200,7 +201,7 @@ func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
 }
 
 func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props {
-	var call kb.Config
+	var call settings.Config
 	if d.Chunking != nil {
 		call.Chunking = *d.Chunking
 	}
@@ -217,7 +218,7 @@ func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props 
 }
 
 // newJob describes a run or a build of one document.
-func newJob(b *base, limits kb.Limits, d *kb.Document, model *models.Model, eff kb.Effective, permit *sched.Permit) ingest.Job {
+func newJob(b *base, limits settings.Limits, d *kb.Document, model *models.Model, eff settings.Effective, permit *sched.Permit) ingest.Job {
 	return ingest.Job{Pipeline: b.cfg.Pipeline, Model: model, Scope: b.scope(), Fence: b.Fence(), KB: b.ID().ID, Doc: d, Options: ingest.ChunkOptions(eff),
 		Permit: permit, MaxSlots: int(limits.ConcurrentProcessing), Vectors: b.kb.Serving().Vectors, Report: b.Tell}
 }

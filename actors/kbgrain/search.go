@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -222,7 +223,7 @@ func (s *searchCall) selectIndex() bool {
 	g.work.index.Select(t)
 	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
 	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed(), g.kb.OldestRevision()
-	if t.Config.Mode != kb.ModeKeyword {
+	if t.Config.Mode != settings.ModeKeyword {
 		t.Notice = g.work.rebuilder.searchNotice(&t.Access)
 	}
 	return true

@@ -8,6 +8,8 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline/embed"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -30,19 +32,19 @@ type tenantSettings struct {
 	part
 	notifier *notifier
 
-	current  *settings // nil until loaded
+	current  *cachedSettings // nil until loaded
 	fetching bool
 	waiting  []func(error)
 }
 
-// settings is one version of the tenant's settings.
-type settings struct {
+// cachedSettings is one version of the tenant's settings.
+type cachedSettings struct {
 	version    int64
 	revision   int64 // of the tenant's journal
-	config     kb.Config
-	limits     kb.Limits
-	webhooks   []kb.WebhookFilter
-	state      kb.TenantState
+	config     settings.Config
+	limits     settings.Limits
+	webhooks   []tenant.WebhookFilter
+	state      tenant.State
 	receivedAt time.Time
 }
 
@@ -52,12 +54,12 @@ type settingsMsg struct {
 	err      error
 }
 
-func (s *tenantSettings) idle() bool                   { return !s.fetching && len(s.waiting) == 0 }
-func (s *tenantSettings) isLoaded() bool               { return s.current != nil }
-func (s *tenantSettings) version() int64               { return s.current.version }
-func (s *tenantSettings) limits() kb.Limits            { return s.current.limits }
-func (s *tenantSettings) webhooks() []kb.WebhookFilter { return s.current.webhooks }
-func (s *tenantSettings) age() time.Duration           { return s.cfg.Now().Sub(s.current.receivedAt) }
+func (s *tenantSettings) idle() bool                       { return !s.fetching && len(s.waiting) == 0 }
+func (s *tenantSettings) isLoaded() bool                   { return s.current != nil }
+func (s *tenantSettings) version() int64                   { return s.current.version }
+func (s *tenantSettings) limits() settings.Limits          { return s.current.limits }
+func (s *tenantSettings) webhooks() []tenant.WebhookFilter { return s.current.webhooks }
+func (s *tenantSettings) age() time.Duration               { return s.cfg.Now().Sub(s.current.receivedAt) }
 
 // maxRuns returns how many documents the knowledge base may process at a time.
 func (s *tenantSettings) maxRuns() int {
@@ -81,7 +83,7 @@ func (s *tenantSettings) whenLoaded(f func(error)) {
 // pollActive reports whether the tenant is known to be active. Otherwise it fetches missing or expired
 // settings, in case the news of a resumption was lost. The grain is woken when they arrive.
 func (s *tenantSettings) pollActive() bool {
-	if s.current != nil && s.current.state <= kb.TenantActive {
+	if s.current != nil && s.current.state <= tenant.StateActive {
 		return true
 	}
 	if s.current == nil || s.age() > settingsTTL {
@@ -124,7 +126,7 @@ func (s *tenantSettings) fetch() {
 func (s *tenantSettings) receive(m *settingsMsg) {
 	s.fetching = false
 	if m.err == nil {
-		var known []kb.WebhookFilter
+		var known []tenant.WebhookFilter
 		if s.current != nil {
 			known = s.current.webhooks
 		}
@@ -156,10 +158,10 @@ func (s *tenantSettings) set(in *nodev1.TenantSettings) {
 	if s.current != nil && s.current.revision > in.GetRevision() {
 		return
 	}
-	s.current = &settings{version: in.GetVersion(), revision: in.GetRevision(), state: kb.TenantState(in.GetState()),
+	s.current = &cachedSettings{version: in.GetVersion(), revision: in.GetRevision(), state: tenant.State(in.GetState()),
 		config: wire.ConfigOf(in.GetDefaultConfig()), limits: wire.LimitsOf(in.GetLimits()), receivedAt: s.cfg.Now()}
 	for _, w := range in.GetWebhooks() {
-		s.current.webhooks = append(s.current.webhooks, kb.WebhookFilter{EventTypes: w.GetEventTypes(), KnowledgeBases: w.GetKnowledgeBases()})
+		s.current.webhooks = append(s.current.webhooks, tenant.WebhookFilter{EventTypes: w.GetEventTypes(), KnowledgeBases: w.GetKnowledgeBases()})
 	}
 }
 
@@ -172,26 +174,28 @@ func (s *tenantSettings) defaultModel() *string {
 }
 
 // resolve lays a knowledge base's and a call's configuration over the tenant's and the built-in one.
-func (s *tenantSettings) resolve(own, call kb.Config) kb.Effective {
-	return kb.Resolve(s.cfg.Models.BuiltInConfig(), s.current.config, own, call)
+func (s *tenantSettings) resolve(own, call settings.Config) settings.Effective {
+	return settings.Resolve(s.cfg.Models.BuiltInConfig(), s.current.config, own, call)
 }
 
 // initialModel returns the embedding model for a new knowledge base with this configuration.
-func (s *tenantSettings) initialModel(own kb.Config) string {
-	if m := s.resolve(own, kb.Config{}).Model; s.cfg.Models.Offers(m) {
+func (s *tenantSettings) initialModel(own settings.Config) string {
+	if m := s.resolve(own, settings.Config{}).Model; s.cfg.Models.Offers(m) {
 		return s.cfg.Models.Named(m).Name()
 	}
 	return s.cfg.Models.Initial().Name()
 }
 
 // effective returns the settings for a call to this knowledge base.
-func (s *tenantSettings) effective(call kb.Config) kb.Effective { return s.resolver()(call) }
+func (s *tenantSettings) effective(call settings.Config) settings.Effective {
+	return s.resolver()(call)
+}
 
 // resolver captures the current configuration layers in a function that is safe on any goroutine. The result
 // always has the serving model: the tenant's default is for new knowledge bases only.
-func (s *tenantSettings) resolver() func(call kb.Config) kb.Effective {
+func (s *tenantSettings) resolver() func(call settings.Config) settings.Effective {
 	model, tenant, own := s.servingModel(), s.current.config, s.kb.Config()
-	for _, layer := range []*kb.Config{&tenant, &own} {
+	for _, layer := range []*settings.Config{&tenant, &own} {
 		switch m := layer.Embedding.Model; {
 		case m == nil:
 		case embed.NamesModel(*m, model):
@@ -200,26 +204,28 @@ func (s *tenantSettings) resolver() func(call kb.Config) kb.Effective {
 			layer.Embedding.Model = nil // another model in the knowledge base's own layer is still being built
 		}
 	}
-	return func(call kb.Config) kb.Effective { return kb.Resolve(kb.BuiltIn(model), tenant, own, call) }
+	return func(call settings.Config) settings.Effective {
+		return settings.Resolve(settings.BuiltIn(model), tenant, own, call)
+	}
 }
 
 // checkConfig validates a configuration, by itself and combined with the other layers.
-func (s *tenantSettings) checkConfig(own, call kb.Config) error {
-	if err := own.Validate(s.cfg.Models.Offers); err != nil {
+func (s *tenantSettings) checkConfig(own, call settings.Config) error {
+	if err := kb.ConfigError(own.Violations(s.cfg.Models.Offers)); err != nil {
 		return err
 	}
-	return s.resolve(own, call).ValidateEffective()
+	return kb.ConfigError(s.resolve(own, call).Violations())
 }
 
 // chunkingOverride validates a call's chunking settings. It returns nil if the call has none.
-func (s *tenantSettings) chunkingOverride(c *granaryv1.ChunkingConfig) (*kb.ChunkingConfig, error) {
+func (s *tenantSettings) chunkingOverride(c *granaryv1.ChunkingConfig) (*settings.ChunkingConfig, error) {
 	if c == nil {
 		return nil, nil
 	}
 	o := wire.ChunkingOf(c)
 	o.MaxTokens, o.OverlapTokens = wire.ConvertInt[int32, int](c.MaxTokens), wire.ConvertInt[int32, int](c.OverlapTokens)
-	call := kb.Config{Chunking: o}
-	if err := call.Validate(nil); err != nil {
+	call := settings.Config{Chunking: o}
+	if err := kb.ConfigError(call.Violations(nil)); err != nil {
 		return nil, err
 	}
 	if s.kb.Importing() {

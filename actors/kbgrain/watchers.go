@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -142,7 +143,7 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 			if e.Seq > upTo {
 				break
 			}
-			ev, err := kb.DecodeEvent(e.Type, e.Data)
+			ev, err := event.Decode(e.Type, e.Data)
 			if err != nil {
 				wt.call.Reply(nil, err)
 				return

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -51,7 +52,7 @@ func readEvents(ctx context.Context, store journal.Store, id journal.Identity, r
 
 // DecodeAs decodes an event whose type is known from the state.
 func DecodeAs[E kb.Event](e journal.Event) (E, error) {
-	decoded, err := kb.DecodeEvent(e.Type, e.Data)
+	decoded, err := event.Decode(e.Type, e.Data)
 	out, ok := decoded.(E)
 	if err == nil && !ok {
 		err = fmt.Errorf("event %d is not a %T", e.Seq, out)

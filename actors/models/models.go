@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/service"
@@ -106,4 +107,4 @@ func (s *Set) Keeps(name string) bool { return s.Offers(name) || s.IsLocal(name)
 func (s *Set) IsLocal(name string) bool { return s.Local != nil && embed.LocalName(name) != "" }
 
 // BuiltInConfig returns the lowest configuration layer of this node.
-func (s *Set) BuiltInConfig() kb.Config { return kb.BuiltIn(s.Initial().Name()) }
+func (s *Set) BuiltInConfig() settings.Config { return settings.BuiltIn(s.Initial().Name()) }

@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
@@ -44,7 +45,7 @@ type fixture struct {
 type base struct {
 	index    *retrieval.Index
 	engine   *search.Index
-	settings kb.Config
+	settings settings.Config
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -139,7 +140,7 @@ func (f *fixture) ask(ctx context.Context, id string, call *nodev1.KnowledgeBase
 	}
 	request.Embeddings, request.Part = call.GetQueryEmbeddings(), call.GetSearchPart()
 	q := f.searcher.NewQuery(request, retrieval.Target{KB: id, Index: b.index, Engine: b.engine, Revision: int64(b.engine.View().Revision()),
-		Config: kb.Resolve(kb.BuiltIn("test"), kb.Config{}, b.settings, request.Override)})
+		Config: settings.Resolve(settings.BuiltIn("test"), settings.Config{}, b.settings, request.Override)})
 	return q.Reply(ctx)
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // An Account holds this node's tokens for one meter of one tenant. It is all that the fast path reads, and
@@ -29,7 +29,7 @@ const ended = -1
 // seenStep is the resolution of Account.seen, so that most requests need not write it.
 const seenStep = 10 * time.Millisecond
 
-func newAccount(h *Holder, tenant string, m kb.Meter) *Account {
+func newAccount(h *Holder, tenant string, m tenant.Meter) *Account {
 	a := &Account{h: h}
 	a.bucket = &bucket{Account: a, tenant: tenant, meter: m}
 	a.low.Store(-1)
@@ -37,16 +37,16 @@ func newAccount(h *Holder, tenant string, m kb.Meter) *Account {
 }
 
 // Take spends a token, see [Holder.Take].
-func (a *Account) Take(ctx context.Context) (kb.TokenState, error) {
+func (a *Account) Take(ctx context.Context) (tenant.TokenState, error) {
 	return a.takeAs(ctx, priorityFull)
 }
 
 // TakeForEndUser spends a token, see [Holder.TakeForEndUser].
-func (a *Account) TakeForEndUser(ctx context.Context) (kb.TokenState, error) {
+func (a *Account) TakeForEndUser(ctx context.Context) (tenant.TokenState, error) {
 	return a.takeAs(ctx, priorityEndUser)
 }
 
-func (a *Account) takeAs(ctx context.Context, p priority) (kb.TokenState, error) {
+func (a *Account) takeAs(ctx context.Context, p priority) (tenant.TokenState, error) {
 	now := a.h.now()
 	a.touch(now)
 	if a.hasHeadroom(p) {
@@ -92,6 +92,6 @@ func (a *Account) take(now int64) (left int64, ok bool) {
 }
 
 // state returns the rate limit state to report, given the local tokens left.
-func (a *Account) state(now, left int64) kb.TokenState {
-	return kb.TokenState{Base: a.base.Load(), Remaining: a.remaining.Load() + max(0, left), Reset: time.Duration(max(0, a.ends.Load()-now))}
+func (a *Account) state(now, left int64) tenant.TokenState {
+	return tenant.TokenState{Base: a.base.Load(), Remaining: a.remaining.Load() + max(0, left), Reset: time.Duration(max(0, a.ends.Load()-now))}
 }

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // generous grants whatever is asked, at once.
 type generous struct{}
 
-func (generous) Lease(_ context.Context, _ string, _ kb.Meter, _ string, q kb.TokenRequest) (kb.TokenLease, string, error) {
-	return kb.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<16, Base: 1 << 30, Remaining: 1 << 30}, "l", nil
+func (generous) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<16, Base: 1 << 30, Remaining: 1 << 30}, "l", nil
 }
 
 // BenchmarkTake is P8: the check of a call at the gateway, with 100,000 tenants, by an
@@ -32,8 +32,8 @@ func BenchmarkTake(b *testing.B) {
 	accounts := make([]*ratelimit.Account, n)
 	counters := make(map[string]*atomic.Int64, n)
 	for i, t := range names {
-		accounts[i] = h.Account(t, kb.MeterCalls)
-		if _, err := h.Take(context.Background(), t, kb.MeterCalls); err != nil {
+		accounts[i] = h.Account(t, tenant.MeterCalls)
+		if _, err := h.Take(context.Background(), t, tenant.MeterCalls); err != nil {
 			b.Fatal(err)
 		}
 		counters[t] = new(atomic.Int64)
@@ -53,7 +53,7 @@ func BenchmarkTake(b *testing.B) {
 			b.ReportAllocs()
 			i := 0
 			for b.Loop() {
-				if _, err := h.Take(context.Background(), names[i%active], kb.MeterCalls); err != nil {
+				if _, err := h.Take(context.Background(), names[i%active], tenant.MeterCalls); err != nil {
 					b.Fatal(err)
 				}
 				i += 7919
@@ -71,7 +71,7 @@ func BenchmarkTake(b *testing.B) {
 		b.ReportAllocs()
 		b.RunParallel(func(p *testing.PB) {
 			for i := 0; p.Next(); i += 7919 {
-				if _, err := h.Take(context.Background(), names[i%16], kb.MeterCalls); err != nil {
+				if _, err := h.Take(context.Background(), names[i%16], tenant.MeterCalls); err != nil {
 					b.Error(err)
 				}
 			}
@@ -88,7 +88,7 @@ func BenchmarkMemory(b *testing.B) {
 		runtime.ReadMemStats(&before)
 		h := ratelimit.New("n1", generous{})
 		for i := range n {
-			if _, err := h.Take(context.Background(), fmt.Sprintf("tenant-%06d", i), kb.MeterCalls); err != nil {
+			if _, err := h.Take(context.Background(), fmt.Sprintf("tenant-%06d", i), tenant.MeterCalls); err != nil {
 				b.Fatal(err)
 			}
 		}

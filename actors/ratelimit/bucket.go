@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // bucket is the slow-path state of an account.
@@ -13,7 +14,7 @@ type bucket struct {
 	*Account
 
 	tenant string
-	meter  kb.Meter
+	meter  tenant.Meter
 
 	mu      sync.Mutex
 	flight  *flight // the lease request in flight, or nil
@@ -44,8 +45,8 @@ func newRejection(now int64, retryAfter time.Duration) rejection {
 }
 
 // request builds the next lease request. The caller holds mu.
-func (b *bucket) request(id string, seq, want int64, background bool) kb.TokenRequest {
-	return kb.TokenRequest{Holder: id, Seq: seq, Window: b.window, Held: b.held, Used: b.held - b.left.Load(),
+func (b *bucket) request(id string, seq, want int64, background bool) tenant.TokenRequest {
+	return tenant.TokenRequest{Holder: id, Seq: seq, Window: b.window, Held: b.held, Used: b.held - b.left.Load(),
 		Want: want, Background: background, Credit: b.credit, Charged: b.charged}
 }
 
@@ -71,7 +72,7 @@ func (b *bucket) nextBlockSize(now int64) int64 {
 }
 
 // applyLease applies the answer to a lease request that was sent at time sent. The caller holds mu.
-func (b *bucket) applyLease(a kb.TokenLease, lessor string, sent, now int64) (granted int64) {
+func (b *bucket) applyLease(a tenant.TokenLease, lessor string, sent, now int64) (granted int64) {
 	b.lessor, b.unreachable, b.charged = lessor, false, max(b.charged, a.Charged)
 	// Store these first, so that a request which finds a token also sees its limit.
 	b.base.Store(a.Base)
@@ -124,9 +125,9 @@ func (b *bucket) spendOnCredit(now int64) bool {
 func (b *bucket) limitError(p priority, now int64) *kb.Error {
 	l, base, what := b.rejected[p], b.base.Load(), "API calls an hour"
 	switch b.meter.Kind() {
-	case kb.MeterVectors:
+	case tenant.MeterVectors:
 		what = "vector operations a minute"
-	case kb.MeterCredential:
+	case tenant.MeterCredential:
 		what = "API calls a minute for this credential"
 	}
 	format := "The limit of %d %s is reached."

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // A node closes its holder before its grains stop, so ingestion may still lease tokens.
@@ -19,7 +19,7 @@ func TestB4_LeasesMayBeginWhileTheHolderCloses(t *testing.T) {
 		for i := range 2 {
 			ingesting.Go(func() {
 				time.Sleep(time.Duration(i) * time.Second)
-				if _, err := h.Take(t.Context(), fmt.Sprint("tenant", i), kb.MeterVectors); err != nil {
+				if _, err := h.Take(t.Context(), fmt.Sprint("tenant", i), tenant.MeterVectors); err != nil {
 					t.Error(err)
 				}
 			})

@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // A Lessor leases tokens from a tenant's grain. The argument lessor identifies the activation that
 // answered last, or is empty. The returned string identifies the one that answers now.
 type Lessor interface {
-	Lease(ctx context.Context, tenant string, m kb.Meter, lessor string, q kb.TokenRequest) (kb.TokenLease, string, error)
+	Lease(ctx context.Context, tenant string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error)
 }
 
 const (
@@ -57,7 +57,7 @@ type shard struct {
 
 type accountKey struct {
 	tenant string
-	meter  kb.Meter
+	meter  tenant.Meter
 }
 
 // New returns a holder. id must be unique to this incarnation of the node.
@@ -76,19 +76,19 @@ func (h *Holder) now() int64 { return int64(time.Since(h.began)) }
 // Take spends a token. It waits for the tenant's grain only if no local token is left. The error is that
 // of ctx or a *kb.Error: the meter's reason with a retry delay if the limit is reached, or UNAVAILABLE if
 // the tenant is unreachable and the credit is used up.
-func (h *Holder) Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error) {
+func (h *Holder) Take(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error) {
 	return h.Account(tenant, m).Take(ctx)
 }
 
 // TakeForEndUser is like Take, but fails once only the tokens of [kb.AdminReserve] are left.
-func (h *Holder) TakeForEndUser(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error) {
+func (h *Holder) TakeForEndUser(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error) {
 	return h.Account(tenant, m).TakeForEndUser(ctx)
 }
 
 // Wait spends a token for background work. It leaves a share of each window to requests, and blocks where
 // Take would fail. It calls waits with the expected end of each wait, and with the zero time when the wait
 // is over.
-func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func(until time.Time)) error {
+func (h *Holder) Wait(ctx context.Context, tenant string, m tenant.Meter, waits func(until time.Time)) error {
 	for waited := false; ; waited = true {
 		_, err := h.Account(tenant, m).takeAs(ctx, priorityBackground)
 		if err == nil {
@@ -117,7 +117,7 @@ func (h *Holder) Wait(ctx context.Context, tenant string, m kb.Meter, waits func
 const maxWait = 5 * time.Second
 
 // Account returns a tenant's account, creating it if necessary. A new account leases tokens on first use.
-func (h *Holder) Account(tenant string, m kb.Meter) *Account {
+func (h *Holder) Account(tenant string, m tenant.Meter) *Account {
 	key := accountKey{tenant, m}
 	s := &h.shards[maphash.Comparable(h.seed, key)%shards]
 	s.mu.RLock()

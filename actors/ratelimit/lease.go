@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // A flight is one lease request, shared by all waiting callers.
@@ -16,7 +17,7 @@ type flight struct {
 }
 
 // takeSlow is the slow path of a request that found no local token.
-func (h *Holder) takeSlow(ctx context.Context, b *bucket, p priority) (kb.TokenState, error) {
+func (h *Holder) takeSlow(ctx context.Context, b *bucket, p priority) (tenant.TokenState, error) {
 	var failed *flight // a flight that failed
 	for {
 		f, done, err := h.tryTake(b, p, failed)
@@ -118,7 +119,7 @@ func (h *Holder) startLease(b *bucket, want int64, p priority) {
 }
 
 // finishLease applies the result of a flight.
-func (h *Holder) finishLease(b *bucket, f *flight, q kb.TokenRequest, a kb.TokenLease, from string, sent int64, err error) {
+func (h *Holder) finishLease(b *bucket, f *flight, q tenant.TokenRequest, a tenant.TokenLease, from string, sent int64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := h.now()

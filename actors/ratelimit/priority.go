@@ -1,6 +1,6 @@
 package ratelimit
 
-import "granary.dev/granary/internal/domain/kb"
+import "granary.dev/granary/internal/domain/tenant"
 
 // A priority says how much of a window a caller must leave for others.
 type priority uint8
@@ -14,12 +14,12 @@ const (
 
 // hasHeadroom reports whether more tokens remain than a caller of priority p must leave.
 func (a *Account) hasHeadroom(p priority) bool {
-	reserve := kb.AdminReserve(a.base.Load())
+	reserve := tenant.AdminReserve(a.base.Load())
 	switch p {
 	case priorityFull:
 		return true
 	case priorityBackground:
-		reserve = a.base.Load() / kb.SearchShare
+		reserve = a.base.Load() / tenant.SearchShare
 	}
 	return a.remaining.Load()+a.left.Load() > reserve
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // flood calls as end users through all nodes for a while, and returns how many calls were admitted.
@@ -21,7 +21,7 @@ func flood(t *testing.T, all []*ratelimit.Holder, d time.Duration) int64 {
 		for range 4 {
 			wg.Go(func() {
 				for time.Now().Before(end) {
-					if _, err := h.TakeForEndUser(t.Context(), acme, kb.MeterCalls); err == nil {
+					if _, err := h.TakeForEndUser(t.Context(), acme, tenant.MeterCalls); err == nil {
 						admitted.Add(1)
 					} else {
 						time.Sleep(time.Second)
@@ -42,7 +42,7 @@ func TestM2_EndUsersLeaveAShareForAdmins(t *testing.T) {
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				o := newOwner(tc.base)
-				all, share := nodes(t, o, tc.nodes), tc.base-kb.AdminReserve(tc.base)
+				all, share := nodes(t, o, tc.nodes), tc.base-tenant.AdminReserve(tc.base)
 				admitted := flood(t, all, 10*time.Second)
 				if overshoot := int64(tc.nodes-1) * tc.base / 64; admitted < share || admitted > share+overshoot {
 					t.Errorf("%d end-user calls were admitted, want %d to %d", admitted, share, share+overshoot)
@@ -54,7 +54,7 @@ func TestM2_EndUsersLeaveAShareForAdmins(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				admin := node(t, o, "admin")
 				for i := range tc.base - admitted {
-					if _, err := admin.Take(t.Context(), acme, kb.MeterCalls); err != nil {
+					if _, err := admin.Take(t.Context(), acme, tenant.MeterCalls); err != nil {
 						t.Fatalf("call %d of an admin: %v", i+1, err)
 					}
 				}
@@ -74,7 +74,7 @@ func TestM2_EndUsersFollowARaisedLimitAndHaveCreditInAnOutage(t *testing.T) {
 		}
 		o.set(func() { o.unavailable, o.base = false, 1000 })
 		time.Sleep(2 * time.Second)
-		if _, err := all[0].TakeForEndUser(t.Context(), acme, kb.MeterCalls); err != nil {
+		if _, err := all[0].TakeForEndUser(t.Context(), acme, tenant.MeterCalls); err != nil {
 			t.Fatalf("after the limit was raised: %v", err)
 		}
 		o.set(func() { o.unavailable = true })

@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/testsize"
 )
 
@@ -28,9 +29,9 @@ const acme = "acme"
 type owner struct {
 	mu          sync.Mutex
 	base        int64
-	delay       func() time.Duration // of each way of a message, and of a commit
-	rates       map[string]*kb.Rate  // of the owner that lives
-	kept        map[string]*kb.RateRecord
+	delay       func() time.Duration    // of each way of a message, and of a commit
+	rates       map[string]*tenant.Rate // of the owner that lives
+	kept        map[string]*tenant.RateRecord
 	boot        int
 	skew        time.Duration
 	unavailable bool
@@ -40,28 +41,28 @@ type owner struct {
 }
 
 func newOwner(base int64) *owner {
-	return &owner{base: base, delay: func() time.Duration { return time.Millisecond }, rates: map[string]*kb.Rate{},
-		kept: map[string]*kb.RateRecord{}, lose: func() bool { return false }}
+	return &owner{base: base, delay: func() time.Duration { return time.Millisecond }, rates: map[string]*tenant.Rate{},
+		kept: map[string]*tenant.RateRecord{}, lose: func() bool { return false }}
 }
 
 var errUnavailable = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "unavailable")
 
-func (o *owner) Lease(ctx context.Context, tenant string, m kb.Meter, lessor string, q kb.TokenRequest) (kb.TokenLease, string, error) {
+func (o *owner) Lease(ctx context.Context, tenantID string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
 	o.asked.Add(1)
 	if err := o.sleep(ctx); err != nil {
-		return kb.TokenLease{}, "", err
+		return tenant.TokenLease{}, "", err
 	}
-	key := tenant + "/" + string(m)
+	key := tenantID + "/" + string(m)
 	for {
 		o.mu.Lock()
 		if o.unavailable {
 			o.mu.Unlock()
-			return kb.TokenLease{}, "", errUnavailable
+			return tenant.TokenLease{}, "", errUnavailable
 		}
 		boot := o.boot
 		r := o.rates[key]
 		if r == nil {
-			r = kb.NewRate(m, o.kept[key])
+			r = tenant.NewRate(m, o.kept[key])
 			o.rates[key] = r
 		}
 		now := time.Now().Add(o.skew)
@@ -71,18 +72,18 @@ func (o *owner) Lease(ctx context.Context, tenant string, m kb.Meter, lessor str
 		o.mu.Unlock()
 		if rec == nil {
 			if err := o.sleep(ctx); err != nil || o.lose() {
-				return kb.TokenLease{}, "", errors.Join(err, errUnavailable)
+				return tenant.TokenLease{}, "", errors.Join(err, errUnavailable)
 			}
 			return a, fmt.Sprint(boot), nil
 		}
 		if err := o.commit(ctx, key, boot, *rec); err != nil {
-			return kb.TokenLease{}, "", err
+			return tenant.TokenLease{}, "", err
 		}
 	}
 }
 
 // commit is fenced: that of an owner that is none any more does nothing.
-func (o *owner) commit(ctx context.Context, key string, boot int, rec kb.RateRecord) error {
+func (o *owner) commit(ctx context.Context, key string, boot int, rec tenant.RateRecord) error {
 	if err := o.sleep(ctx); err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func (o *owner) crash(skew time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.boot++
-	o.rates, o.skew = map[string]*kb.Rate{}, skew
+	o.rates, o.skew = map[string]*tenant.Rate{}, skew
 }
 
 func (o *owner) set(f func()) {
@@ -123,12 +124,12 @@ func (o *owner) set(f func()) {
 	f()
 }
 
-func (o *owner) usage(m kb.Meter) kb.RateUsage {
+func (o *owner) usage(m tenant.Meter) tenant.RateUsage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	key := acme + "/" + string(m)
 	if o.rates[key] == nil {
-		o.rates[key] = kb.NewRate(m, o.kept[key])
+		o.rates[key] = tenant.NewRate(m, o.kept[key])
 	}
 	o.rates[key].Roll(time.Now().Add(o.skew), o.base)
 	return o.rates[key].Usage(o.base)
@@ -159,14 +160,14 @@ func node(t *testing.T, o *owner, id string) *ratelimit.Holder {
 	return h
 }
 
-func refused(err error, m kb.Meter) bool { return kb.Is(err, m.Reason()) }
+func refused(err error, m tenant.Meter) bool { return kb.Is(err, m.Reason()) }
 
 func TestB4_ExactlyTheLimitIsAdmittedByAnyNumberOfNodes(t *testing.T) {
 	for _, tc := range []struct {
 		base  int64
 		nodes int
-		meter kb.Meter
-	}{{1, 3, kb.MeterCalls}, {1000, 1, kb.MeterCalls}, {1000, 3, kb.MeterCalls}, {100, 8, kb.MeterVectors}, {3_000, 8, kb.MeterCalls}} {
+		meter tenant.Meter
+	}{{1, 3, tenant.MeterCalls}, {1000, 1, tenant.MeterCalls}, {1000, 3, tenant.MeterCalls}, {100, 8, tenant.MeterVectors}, {3_000, 8, tenant.MeterCalls}} {
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				o := newOwner(tc.base)
@@ -216,15 +217,15 @@ func TestB4_AnAccountThatIsKeptBeyondItsEndCountsInTheNextOne(t *testing.T) {
 		const base = 100
 		o := newOwner(base)
 		h := node(t, o, "n0")
-		kept := h.Account(acme, kb.MeterCalls)
+		kept := h.Account(acme, tenant.MeterCalls)
 		take := func() bool {
 			_, err := kept.Take(t.Context())
-			if err != nil && !refused(err, kb.MeterCalls) {
+			if err != nil && !refused(err, tenant.MeterCalls) {
 				t.Fatal(err)
 			}
 			return err == nil
 		}
-		if !take() || kept.Ended() || h.Account(acme, kb.MeterCalls) != kept {
+		if !take() || kept.Ended() || h.Account(acme, tenant.MeterCalls) != kept {
 			t.Fatal("another account while it is used")
 		}
 		time.Sleep(3 * time.Minute)
@@ -235,14 +236,14 @@ func TestB4_AnAccountThatIsKeptBeyondItsEndCountsInTheNextOne(t *testing.T) {
 		for misses := 0; misses < 12; {
 			if take() {
 				n++
-			} else if _, err := h.Take(t.Context(), acme, kb.MeterCalls); err == nil {
+			} else if _, err := h.Take(t.Context(), acme, tenant.MeterCalls); err == nil {
 				n++
 			} else {
 				misses++
 				time.Sleep(time.Second)
 			}
 		}
-		if next := h.Account(acme, kb.MeterCalls); n != base || !kept.Ended() || next.Ended() || h.Tenants() != 1 {
+		if next := h.Account(acme, tenant.MeterCalls); n != base || !kept.Ended() || next.Ended() || h.Tenants() != 1 {
 			t.Errorf("%d admitted of %d, %d accounts", n, base, h.Tenants())
 		}
 	})
@@ -257,13 +258,13 @@ func TestB4_AnAccountIsOneCacheLine_P8(t *testing.T) {
 func TestB4_ACallWithATokenAllocatesNothing_P8(t *testing.T) {
 	h := ratelimit.New("n0", generous{})
 	defer h.Close(t.Context())
-	kept := h.Account(acme, kb.MeterCalls)
+	kept := h.Account(acme, tenant.MeterCalls)
 	if _, err := kept.Take(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	n := testing.AllocsPerRun(1000, func() {
 		_, err := kept.Take(t.Context())
-		_, err2 := h.Take(t.Context(), acme, kb.MeterCalls)
+		_, err2 := h.Take(t.Context(), acme, tenant.MeterCalls)
 		if err != nil || err2 != nil {
 			t.Error(err, err2)
 		}
@@ -298,7 +299,7 @@ func TestB4_NoScheduleAdmitsMoreThanTheLimit(t *testing.T) {
 							var life sync.WaitGroup
 							life.Go(func() { h.Run(ctx) })
 							for stop := time.Now().Add(time.Duration(1+draw(600)) * time.Second); time.Now().Before(stop) && time.Now().Before(end); {
-								if _, err := h.Take(t.Context(), acme, kb.MeterCalls); err == nil {
+								if _, err := h.Take(t.Context(), acme, tenant.MeterCalls); err == nil {
 									admitted.Add(1)
 								}
 								time.Sleep(time.Duration(draw(2000)) * time.Millisecond)

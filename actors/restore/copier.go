@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbgrain"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -78,7 +79,7 @@ var blobReference = regexp.MustCompile(`"blob":"[0-9a-f-]{36}"`)
 // creation: from then on an erasure finds it, and the later events need the new blob ids.
 func (c *copier) copyEvent(ctx context.Context, e journal.Event) error {
 	const prefix = `"blob":"`
-	event, err := kb.DecodeEvent(e.Type, blobReference.ReplaceAllFunc(e.Data, func(match []byte) []byte {
+	event, err := event.Decode(e.Type, blobReference.ReplaceAllFunc(e.Data, func(match []byte) []byte {
 		if id, ok := c.blobs[string(match[len(prefix):len(match)-1])]; ok {
 			return []byte(prefix + id + `"`)
 		}
@@ -110,14 +111,14 @@ func (c *copier) copyEvent(ctx context.Context, e journal.Event) error {
 }
 
 // add queues an event with the time and origin of e.
-func (c *copier) add(e journal.Event, event kb.Event) (err error) {
-	if e.Type, e.Data, err = kb.EncodeEvent(event); err != nil {
+func (c *copier) add(e journal.Event, ev kb.Event) (err error) {
+	if e.Type, e.Data, err = event.Encode(ev); err != nil {
 		return err
 	}
 	e.Seq = c.state.Revision() + 1
 	e.Hash = journal.Link(c.hash, c.fence.Identity, e)
 	c.hash, c.pending.Events = e.Hash, append(c.pending.Events, e)
-	return c.state.Apply(e.Seq, e.Time, event)
+	return c.state.Apply(e.Seq, e.Time, ev)
 }
 
 func (c *copier) flush(ctx context.Context) error {

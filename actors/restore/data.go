@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // workers is the number of concurrent copies. It lets the store group their commits.
@@ -94,7 +95,7 @@ func (c *copier) copyFiles(ctx context.Context) error {
 			return err
 		}
 		for _, row := range rows {
-			f, err := kb.ReadFile(row.Data)
+			f, err := tenant.ReadFile(row.Data)
 			if err != nil {
 				return err
 			}

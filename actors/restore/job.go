@@ -24,8 +24,10 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -49,7 +51,7 @@ type Config struct {
 	// Models lists the embedding models that have vectors in From.
 	Models []string
 	// DefaultTier applies to a tenant that has none of its own.
-	DefaultTier kb.Tier
+	DefaultTier settings.Tier
 	// AcceptsKey reports whether this server issued an API key id for the target tenant.
 	AcceptsKey func(id string) bool
 }
@@ -141,7 +143,7 @@ func (j *job) fold(ctx context.Context, id journal.Identity, load func([]byte) e
 		return err
 	}
 	return j.replay(ctx, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, func(e journal.Event) error {
-		event, err := kb.DecodeEvent(e.Type, e.Data)
+		event, err := event.Decode(e.Type, e.Data)
 		if err != nil {
 			return err
 		}

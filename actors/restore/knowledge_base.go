@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -34,7 +35,7 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 	if err != nil {
 		return nil, err
 	}
-	if state := kb.TenantState(reply.GetTenant().GetState()); state == kb.TenantDeleted || state == kb.TenantPurging {
+	if state := tenant.State(reply.GetTenant().GetState()); state == tenant.StateDeleted || state == tenant.StatePurging {
 		return nil, state.Admits()
 	}
 	if err := j.restoreKnowledgeBase(ctx, source, to); err != nil {

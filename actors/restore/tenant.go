@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -55,19 +56,19 @@ func (j *job) explainPartial(err error, total int) error {
 		"Restore the others one by one, or erase the tenant and start again. Cause: %s", len(j.result.GetKnowledgeBases()), total, cause.Message)
 }
 
-func (j *job) readTenant(ctx context.Context) (*kb.Tenant, error) {
-	t := kb.NewTenant(j.SourceTenant, j.DefaultTier)
+func (j *job) readTenant(ctx context.Context) (*tenant.Tenant, error) {
+	t := tenant.New(j.SourceTenant, j.DefaultTier)
 	err := j.fold(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
-		t, err = kb.RestoreTenant(j.SourceTenant, j.DefaultTier, snapshot)
+		t, err = tenant.Restore(j.SourceTenant, j.DefaultTier, snapshot)
 		return err
 	}, func(e journal.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
-	if err == nil && (!t.Known() || t.State() == kb.TenantPurging) {
+	if err == nil && (!t.Known() || t.State() == tenant.StatePurging) {
 		err = kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "The backup has no tenant %q.", j.SourceTenant).With("tenant", j.SourceTenant)
 	}
 	return t, err
 }
 
-func (j *job) restoreSettings(ctx context.Context, source *kb.Tenant) error {
+func (j *job) restoreSettings(ctx context.Context, source *tenant.Tenant) error {
 	state, err := source.Freeze()()
 	if err != nil {
 		return err
@@ -82,10 +83,10 @@ func (j *job) restoreSettings(ctx context.Context, source *kb.Tenant) error {
 	if n := len(keys) - len(request.GetKeyIds()); n > 0 {
 		j.warn("API keys not restored: %d. A key works only for its original tenant name and cluster; create new ones.", n)
 	}
-	if slices.ContainsFunc(source.Webhooks(), func(w kb.Webhook) bool { return w.Disabled == "" }) {
+	if slices.ContainsFunc(source.Webhooks(), func(w tenant.Webhook) bool { return w.Disabled == "" }) {
 		j.warn("The tenant's webhooks are disabled. Rotate their secrets if the tenant name or the cluster has changed, then enable them.")
 	}
-	if source.State() == kb.TenantLocked || source.SuspendReason() != "" {
+	if source.State() == tenant.StateSuspended || source.SuspendReason() != "" {
 		j.warn("The tenant is suspended, as it was in the backup.")
 	}
 	_, err = j.askTenant(ctx, "tenant", &nodev1.TenantCall{Operation: &nodev1.TenantCall_RestoreTenant{RestoreTenant: request}})
@@ -110,7 +111,7 @@ func (j *job) restoreFile(ctx context.Context, row journal.File) error {
 	if existing, err := j.To.Files(ctx, j.tenant(), []string{row.ID}); err != nil || len(existing) > 0 {
 		return err
 	}
-	f, err := kb.ReadFile(row.Data)
+	f, err := tenant.ReadFile(row.Data)
 	if err != nil {
 		return err
 	}

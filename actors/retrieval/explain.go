@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -92,7 +92,7 @@ func vectorMethod(p search.Plan) string {
 }
 
 // planText summarizes the query plan in one line.
-func planText(e kb.Effective, p search.Plan) string {
+func planText(e settings.Effective, p search.Plan) string {
 	scan := "exact int8 scan"
 	switch {
 	case p.ExternalRequests > 0:
@@ -108,7 +108,7 @@ func planText(e kb.Effective, p search.Plan) string {
 	case search.ModeVector:
 		return fmt.Sprintf("vector: %s, rescored", scan)
 	}
-	if e.Fusion == kb.FusionReciprocalRank {
+	if e.Fusion == settings.FusionReciprocalRank {
 		return fmt.Sprintf("hybrid: %s + bm25, reciprocal rank fusion", scan)
 	}
 	return fmt.Sprintf("hybrid: %s + bm25, convex fusion w=%.2f", scan, p.KeywordWeight)

@@ -9,6 +9,8 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/search"
 )
 
@@ -19,7 +21,7 @@ const rateLimitTimeout = time.Second
 // is reached or cannot be checked, a hybrid search falls back to keyword search and a semantic search
 // fails.
 func (q *Query) takeVectorOperation(ctx context.Context) error {
-	if q.searcher.Meters == nil || q.config.Mode == kb.ModeKeyword || q.counted {
+	if q.searcher.Meters == nil || q.config.Mode == settings.ModeKeyword || q.counted {
 		return nil
 	}
 	q.counted = true
@@ -30,7 +32,7 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	if q.endUser {
 		take = q.searcher.Meters.TakeForEndUser
 	}
-	_, err := take(takeCtx, q.scope.Tenant, kb.MeterVectors)
+	_, err := take(takeCtx, q.scope.Tenant, tenant.MeterVectors)
 	if err == nil {
 		return nil
 	}
@@ -41,7 +43,7 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	case !ok:
 		kbErr = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The tenant's rate limits are unavailable; try again.").After(time.Second)
 	}
-	if q.config.Mode == kb.ModeVector {
+	if q.config.Mode == settings.ModeVector {
 		return kbErr
 	}
 	why := "the rate limit of vector operations is unavailable"

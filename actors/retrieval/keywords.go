@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -53,7 +53,7 @@ func (q *Query) synonyms() *search.Synonyms {
 	}
 	c := q.index.synonyms.Load()
 	if c == nil || c.source != q.config.Synonyms {
-		rules, _ := kb.ParseSynonyms(q.config.Synonyms) // every layer was validated
+		rules, _ := settings.ParseSynonyms(q.config.Synonyms) // every layer was validated
 		c = &compiledSynonyms{q.config.Synonyms, search.NewSynonyms(rules)}
 		q.index.synonyms.Store(c)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 )
 
@@ -33,7 +34,7 @@ func (q *Query) useOverlay(v *Overlay) {
 	if v.Revision != 0 {
 		q.pending = nil
 	}
-	if n := q.keywordOnlyInOverlay(); n > 0 && q.config.Mode != kb.ModeKeyword {
+	if n := q.keywordOnlyInOverlay(); n > 0 && q.config.Mode != settings.ModeKeyword {
 		q.message = fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them", n)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -64,7 +64,7 @@ func (q *Query) probe(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	q.language = q.request.GetLanguage()
 	out := &nodev1.SearchSurvey{Corpus: &nodev1.CorpusStatistics{}}
 	var err error
-	if q.config.Mode != kb.ModeVector {
+	if q.config.Mode != settings.ModeVector {
 		if out.Corpus.BestScores, out.NoPhrase, err = q.view().BestScores(ctx, q.indexQuery(nil, nil)); err != nil {
 			return nil, searchError(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/tracing"
@@ -36,7 +37,7 @@ type Query struct {
 	// The state of the knowledge base when the search began. See [Target].
 	kbID                         string
 	scope                        journal.Scope
-	config                       kb.Effective
+	config                       settings.Effective
 	configVersion, tenantVersion int64
 	retention                    kb.Retention
 	revision                     int64
@@ -227,24 +228,24 @@ func (q *Query) mode() search.Mode {
 		return search.ModeKeyword
 	}
 	switch q.config.Mode {
-	case kb.ModeVector:
+	case settings.ModeVector:
 		return search.ModeVector
-	case kb.ModeKeyword:
+	case settings.ModeKeyword:
 		return search.ModeKeyword
 	}
 	return search.ModeHybrid
 }
 
 // keywordWeight returns the configured weight, or nil to let the index choose one for each query.
-func keywordWeight(e kb.Effective) *float64 {
-	if e.Sources.Of("retrieval.keyword_weight") == kb.LayerBuiltIn {
+func keywordWeight(e settings.Effective) *float64 {
+	if e.Sources.Of("retrieval.keyword_weight") == settings.LayerBuiltIn {
 		return nil
 	}
 	return &e.KeywordWeight
 }
 
-func fusionOf(f kb.Fusion) search.Fusion {
-	if f == kb.FusionReciprocalRank {
+func fusionOf(f settings.Fusion) search.Fusion {
+	if f == settings.FusionReciprocalRank {
 		return search.FusionReciprocalRank
 	}
 	return search.FusionConvex

@@ -9,7 +9,7 @@ import (
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/cache"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
@@ -50,7 +50,7 @@ func (q *Query) embedTimed(ctx context.Context, m *models.Model) ([]pipeline.Que
 }
 
 // embeds reports whether the search uses vectors.
-func (q *Query) embeds() bool { return q.config.Mode != kb.ModeKeyword && q.fallback == "" }
+func (q *Query) embeds() bool { return q.config.Mode != settings.ModeKeyword && q.fallback == "" }
 
 // needsInterimModel reports whether the index has vectors that a local model has yet to replace.
 func (q *Query) needsInterimModel() bool {
@@ -66,7 +66,7 @@ func (q *Query) isCalibrated() bool {
 // models use it.
 func (q *Query) needsLanguage() bool {
 	inProcess := q.isCalibrated() || q.model.Name() == embed.LegacyModel || q.model.Rescorer != nil
-	return q.request.GetExplain() || inProcess && q.config.Mode != kb.ModeKeyword
+	return q.request.GetExplain() || inProcess && q.config.Mode != settings.ModeKeyword
 }
 
 // embedForRescoring embeds the query with the rescoring model. It returns nil if the index has no vectors

@@ -18,6 +18,8 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
@@ -50,9 +52,9 @@ type fixture struct {
 	space    pipeline.Space // of the vectors of put and Query
 	embedErr error
 	embeds   int
-	embedded string    // the last query that was embedded
-	settings kb.Config // of the knowledge base
-	allowed  int       // vector operations left, if config.Meters is the fixture
+	embedded string          // the last query that was embedded
+	settings settings.Config // of the knowledge base
+	allowed  int             // vector operations left, if config.Meters is the fixture
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -98,7 +100,7 @@ func (f *fixture) trySearch(query string, mode granaryv1.SearchMode) (*granaryv1
 		return nil, err
 	}
 	target := retrieval.Target{KB: "docs", Scope: journal.Scope{Tenant: "acme", UID: "u1"}, Index: f.index, Engine: f.engine,
-		Config: kb.Resolve(kb.BuiltIn("test"), kb.Config{}, f.settings, request.Override), Results: f.results}
+		Config: settings.Resolve(settings.BuiltIn("test"), settings.Config{}, f.settings, request.Override), Results: f.results}
 	return retrieval.NewSearcher(f.config).NewQuery(request, target).Run(f.t.Context())
 }
 
@@ -161,15 +163,15 @@ func (f *fixture) Query(_ context.Context, in embed.Input) ([]pipeline.QueryVect
 	return []pipeline.QueryVector{{Space: f.space, Vector: baking}}, f.embedErr
 }
 
-func (f *fixture) Take(context.Context, string, kb.Meter) (kb.TokenState, error) {
+func (f *fixture) Take(context.Context, string, tenant.Meter) (tenant.TokenState, error) {
 	if f.allowed == 0 {
-		return kb.TokenState{}, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonVectorLimit, "rate limit").With("limit", "1")
+		return tenant.TokenState{}, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonVectorLimit, "rate limit").With("limit", "1")
 	}
 	f.allowed--
-	return kb.TokenState{}, nil
+	return tenant.TokenState{}, nil
 }
 
-func (f *fixture) TakeForEndUser(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error) {
+func (f *fixture) TakeForEndUser(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error) {
 	return f.Take(ctx, tenant, m)
 }
 

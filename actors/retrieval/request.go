@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/quality/searchlog"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -28,7 +29,7 @@ func filterError(err error) error {
 
 // Request is a validated search request.
 type Request struct {
-	Override   kb.Config                // settings of this call, which override those of the knowledge base
+	Override   settings.Config          // settings of this call, which override those of the knowledge base
 	Embeddings []*nodev1.QueryEmbedding // computed by the node that received the request; may be empty
 	Part       *nodev1.SearchPart       // nil: the search stands alone
 	request    *granaryv1.SearchRequest
@@ -43,8 +44,8 @@ func Parse(r *granaryv1.SearchRequest) (Request, error) {
 	if strings.TrimSpace(r.GetQuery()) == "" {
 		return Request{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonQueryEmpty, "the query is empty")
 	}
-	override := kb.Config{Retrieval: wire.RetrievalOf(r.GetRetrieval())}
-	if err := override.Validate(nil); err != nil {
+	override := settings.Config{Retrieval: wire.RetrievalOf(r.GetRetrieval())}
+	if err := kb.ConfigError(override.Violations(nil)); err != nil {
 		return Request{}, err
 	}
 	filter, err := search.ParseFilter(r.GetFilter())
@@ -58,7 +59,7 @@ func Parse(r *granaryv1.SearchRequest) (Request, error) {
 type Target struct {
 	KB            string
 	Scope         journal.Scope
-	Config        kb.Effective
+	Config        settings.Effective
 	ConfigVersion int64 // of the knowledge base's settings
 	TenantVersion int64 // of the tenant's defaults
 	Retention     kb.Retention
@@ -96,7 +97,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	if q.scopeFilter, q.endUser = r.scopeFilter, r.endUser; q.scopeFilter != "" {
 		q.pending = nil // it counts documents that the filter hides
 	}
-	if q.config.Mode != kb.ModeKeyword {
+	if q.config.Mode != settings.ModeKeyword {
 		q.message = t.Notice
 	}
 	if r.request.GetAsOfRevision() != 0 || r.request.GetGeneration() != 0 {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -23,7 +23,7 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 // appliedConfig memoizes the EffectiveConfig message of a configuration. Responses share the message, so
 // it must not be modified.
 type appliedConfig struct {
-	config                       kb.Effective
+	config                       settings.Effective
 	configVersion, tenantVersion int64
 	proto                        *granaryv1.EffectiveConfig
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -27,7 +27,7 @@ func ParseScopeFilter(text string) (*search.Filter, error) {
 // Restrict applies the limits of the caller's credential: the filter of a scoped token, and the share of the
 // rate limit that end users have. The error is a *kb.Error.
 func (r *Request) Restrict(h *nodev1.Header) error {
-	r.endUser = !h.GetInternal() && kb.IsEndUser(wire.GrantsOf(h))
+	r.endUser = !h.GetInternal() && tenant.IsEndUser(wire.GrantsOf(h))
 	r.scopeFilter = h.GetScopedCaller().GetFilter()
 	scope, err := ParseScopeFilter(r.scopeFilter)
 	r.filter = scope.And(r.filter)

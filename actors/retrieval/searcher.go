@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline/embed/usemulti"
 )
 
@@ -39,9 +39,9 @@ type ChunkReader interface {
 // Meters enforces a tenant's rate limits.
 type Meters interface {
 	// Take counts one operation. The error is a *kb.Error if the limit is reached or unavailable, or the context's.
-	Take(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
+	Take(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error)
 	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
-	TakeForEndUser(ctx context.Context, tenant string, m kb.Meter) (kb.TokenState, error)
+	TakeForEndUser(ctx context.Context, tenant string, m tenant.Meter) (tenant.TokenState, error)
 }
 
 // searchesPerCore bounds concurrent searches. It is enough to cover their waits for the store.

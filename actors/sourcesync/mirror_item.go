@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -174,7 +175,7 @@ func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool) er
 
 // fetch copies an item's content into a blob.
 func (m *mirror) fetch(item connector.Item) (blob journal.BlobInfo, err error) {
-	limit := min(cmp.Or(m.cfg.MaxBytes, kb.MaxFileBytes), kb.MaxFileBytes)
+	limit := min(cmp.Or(m.cfg.MaxBytes, settings.MaxFileBytes), settings.MaxFileBytes)
 	tooLarge := connector.Errorf(connector.TooLarge, "the item exceeds the size limit of %d bytes; exclude it, or ask an operator to raise fetch.max_bytes", limit)
 	if item.Size > limit {
 		return blob, tooLarge

@@ -11,15 +11,16 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // callerGrants returns the caller's permissions, which bound what it may grant to others. Internal calls
 // act as admin.
-func callerGrants(h *nodev1.Header) []kb.Grant {
+func callerGrants(h *nodev1.Header) []tenant.Grant {
 	if h.GetInternal() {
-		return []kb.Grant{{Role: kb.RoleAdmin}}
+		return []tenant.Grant{{Role: tenant.RoleAdmin}}
 	}
 	return wire.GrantsOf(h)
 }
@@ -44,7 +45,7 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: out}}
 }
 
-func grantProtos(grants []kb.Grant) []*nodev1.Grant {
+func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	out := make([]*nodev1.Grant, len(grants))
 	for i, g := range grants {
 		out[i] = &nodev1.Grant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
@@ -52,7 +53,7 @@ func grantProtos(grants []kb.Grant) []*nodev1.Grant {
 	return out
 }
 
-func accessGrants(grants []kb.Grant) []*granaryv1.AccessGrant {
+func accessGrants(grants []tenant.Grant) []*granaryv1.AccessGrant {
 	out := make([]*granaryv1.AccessGrant, len(grants))
 	for i, g := range grants {
 		out[i] = &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}
@@ -60,8 +61,8 @@ func accessGrants(grants []kb.Grant) []*granaryv1.AccessGrant {
 	return out
 }
 
-func grantOf(g *granaryv1.AccessGrant) kb.Grant {
-	return kb.Grant{Role: kb.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+func grantOf(g *granaryv1.AccessGrant) tenant.Grant {
+	return tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
 }
 
 // lastUsedCounter names the counter that holds a key's last use, in Unix seconds. Uses are not events,
@@ -107,7 +108,7 @@ func parseKeyUses(counters []journal.Counter) map[string]int64 {
 func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateKey) {
 	r := op.CreateKey
 	q := r.GetRequest()
-	k := kb.APIKey{ID: r.GetId(), DisplayName: q.GetDisplayName(), MAC: r.GetMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal(),
+	k := tenant.APIKey{ID: r.GetId(), DisplayName: q.GetDisplayName(), MAC: r.GetMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal(),
 		CallsPerMinute: q.GetCallsPerMinute(), CreateScopedTokens: q.GetCreateScopedTokens()}
 	for _, a := range q.GetGrants() {
 		k.Grants = append(k.Grants, grantOf(a))
@@ -137,7 +138,7 @@ func (g *tenantGrain) keyReply(id string) *nodev1.TenantReply {
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Key{Key: g.keyProto(k)}}
 }
 
-func (g *tenantGrain) keyProto(k kb.APIKey) *granaryv1.ApiKey {
+func (g *tenantGrain) keyProto(k tenant.APIKey) *granaryv1.ApiKey {
 	out := &granaryv1.ApiKey{Name: "apiKeys/" + k.ID, DisplayName: k.DisplayName, Grants: accessGrants(k.Grants),
 		CreateTime: wire.Timestamp(k.Created), CreatedBy: k.CreatedBy, ExpireTime: wire.Timestamp(k.Expires),
 		CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens}
@@ -173,13 +174,13 @@ func parsePageToken(token string) (string, bool) {
 }
 
 func (g *tenantGrain) bindRole(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_BindRole) {
-	b := kb.Binding{Subject: op.BindRole.GetSubject(), Grant: grantOf(op.BindRole.GetGrant())}
+	b := tenant.Binding{Subject: op.BindRole.GetSubject(), Grant: grantOf(op.BindRole.GetGrant())}
 	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Bind(callerGrants(h), b) }})
 }
 
 func (g *tenantGrain) unbindRole(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UnbindRole) {
 	r := op.UnbindRole
-	b := kb.Binding{Subject: r.GetSubject(), Grant: kb.Grant{Workspace: r.GetWorkspace(), KnowledgeBase: r.GetKnowledgeBase()}}
+	b := tenant.Binding{Subject: r.GetSubject(), Grant: tenant.Grant{Workspace: r.GetWorkspace(), KnowledgeBase: r.GetKnowledgeBase()}}
 	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Unbind(callerGrants(h), b) }})
 }
 
@@ -189,19 +190,19 @@ func (g *tenantGrain) listRoles(_ *nodev1.Header, op *nodev1.TenantCall_ListRole
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}
-	page := slices.DeleteFunc(g.tenant.Bindings(r.GetSubject()), func(b kb.Binding) bool { return after != "" && bindingKey(b) <= after })
+	page := slices.DeleteFunc(g.tenant.Bindings(r.GetSubject()), func(b tenant.Binding) bool { return after != "" && bindingKey(b) <= after })
 	out := &granaryv1.ListRoleBindingsResponse{}
 	if size := wire.PageSize(r.GetPageSize(), 1000); len(page) > size {
 		page = page[:size]
 		out.NextPageToken = wire.FormatNameToken(bindingKey(page[size-1]))
 	}
 	for _, b := range page {
-		out.Bindings = append(out.Bindings, &granaryv1.RoleBinding{Subject: b.Subject, Grant: accessGrants([]kb.Grant{b.Grant})[0]})
+		out.Bindings = append(out.Bindings, &granaryv1.RoleBinding{Subject: b.Subject, Grant: accessGrants([]tenant.Grant{b.Grant})[0]})
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Roles{Roles: out}}
 }
 
 // bindingKey returns the sort key of a binding, in the order that [kb.Tenant] uses.
-func bindingKey(b kb.Binding) string {
+func bindingKey(b tenant.Binding) string {
 	return b.Subject + "\x00" + b.Grant.Workspace + "\x00" + b.Grant.KnowledgeBase
 }

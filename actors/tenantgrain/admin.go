@@ -7,6 +7,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -18,14 +20,14 @@ func (g *tenantGrain) createTenant(c grain.Call, h *nodev1.Header, op *nodev1.Te
 	g.administer(c, h, func() ([]kb.Event, error) { return g.tenant.Create(g.specOf(op.CreateTenant)) })
 }
 
-func (g *tenantGrain) specOf(r *granaryv1.CreateTenantRequest) kb.TenantSpec {
-	return kb.TenantSpec{DisplayName: r.GetDisplayName(), Tier: cmp.Or(kb.Tier(r.GetTier()), g.tenant.Tier()), Overrides: wire.LimitsOf(r.GetLimitOverrides())}
+func (g *tenantGrain) specOf(r *granaryv1.CreateTenantRequest) tenant.Spec {
+	return tenant.Spec{DisplayName: r.GetDisplayName(), Tier: cmp.Or(settings.Tier(r.GetTier()), g.tenant.Tier()), Overrides: wire.LimitsOf(r.GetLimitOverrides())}
 }
 
 // onboardTenant creates the tenant and its first admin key in one commit.
 func (g *tenantGrain) onboardTenant(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_OnboardTenant) {
 	r := op.OnboardTenant
-	k := kb.APIKey{ID: r.GetKeyId(), DisplayName: "First admin key", MAC: r.GetKeyMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
+	k := tenant.APIKey{ID: r.GetKeyId(), DisplayName: "First admin key", MAC: r.GetKeyMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
 	g.execute(c, h, command{
 		rule: func() ([]kb.Event, error) { return g.tenant.Onboard(g.specOf(r.GetRequest()), k) },
 		reply: func() *nodev1.TenantReply {
@@ -43,7 +45,7 @@ func (g *tenantGrain) updateTenant(c grain.Call, h *nodev1.Header, op *nodev1.Te
 			s.DisplayName = r.GetDisplayName()
 		}
 		if r.Tier != nil {
-			s.Tier = kb.Tier(r.GetTier())
+			s.Tier = settings.Tier(r.GetTier())
 		}
 		if r.GetLimitOverrides() != nil {
 			s.Overrides = wire.LimitsOf(r.GetLimitOverrides())
@@ -94,7 +96,7 @@ func (g *tenantGrain) propagateState(then func()) {
 // describe returns the operator's view of the tenant.
 func (g *tenantGrain) describe() *nodev1.TenantReply {
 	t := g.tenant
-	if !t.Known() || t.State() == kb.TenantPurging {
+	if !t.Known() || t.State() == tenant.StatePurging {
 		return errorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "tenant %q does not exist", t.ID()).With("tenant", t.ID()))
 	}
 	out := g.tenantProto()

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Config is shared by all tenant grains of a node.
@@ -26,7 +26,7 @@ type Config struct {
 	Models    *models.Set
 
 	ReceiptKey ed25519.PrivateKey // signs erasure receipts
-	Tier       kb.Tier            // default for tenants that no operator created
+	Tier       settings.Tier      // default for tenants that no operator created
 	// Gone reports whether an incarnation of a node (name#boot) can no longer run anything. It may be nil.
 	Gone func(node string) bool
 

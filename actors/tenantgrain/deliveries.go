@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -15,7 +16,7 @@ import (
 // webhookHost implements [webhook.Host].
 type webhookHost struct{ *tenantGrain }
 
-func (h webhookHost) Tenant() *kb.Tenant { return h.tenant }
+func (h webhookHost) Tenant() *tenant.Tenant { return h.tenant }
 
 func (h webhookHost) CanDeliver() bool { return h.CanDecide() && !h.purge.finishing }
 
@@ -63,7 +64,7 @@ func (g *tenantGrain) testWebhook(c grain.Call, _ *nodev1.Header, op *nodev1.Ten
 	r := op.TestWebhook
 	w, err := g.tenant.Webhook(wire.ResourceID(r.GetName()))
 	if err == nil && r.GetEventType() != "" {
-		err = kb.CheckEventType("event_type", r.GetEventType())
+		err = tenant.CheckEventType("event_type", r.GetEventType())
 	}
 	if err == nil && g.cfg.Webhooks.IsPaused() {
 		err = kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonClusterPaused, "webhooks are not sent while the cluster is paused; ask an operator to resume it")
@@ -72,7 +73,7 @@ func (g *tenantGrain) testWebhook(c grain.Call, _ *nodev1.Header, op *nodev1.Ten
 		g.answer(c, errorReply(err))
 		return
 	}
-	fallback := kb.EventDocumentReady
+	fallback := tenant.EventDocumentReady
 	if len(w.EventTypes) > 0 {
 		fallback = w.EventTypes[0]
 	}

@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -21,7 +22,7 @@ func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 		g.afterFileDeleted(c, id, func() { c.Reply(doneReply(), nil) })
 		return
 	}
-	var found []kb.File
+	var found []tenant.File
 	g.queryFiles(c, func(ctx context.Context) (err error) {
 		found, err = g.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
 			return g.cfg.Files.Files(ctx, g.ID().Tenant, []string{id})
@@ -31,8 +32,8 @@ func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 		switch {
 		case g.tenant.IsDeletingFile(id):
 			g.afterFileDeleted(c, id, func() { c.Reply(doneReply(), nil) })
-		case len(found) == 0 || !found[0].Unexpired(g.cfg.Now()) || !h.GetInternal() && !found[0].Allows(h.GetPrincipal(), wire.GrantsOf(h), kb.RoleEditor):
-			g.answer(c, errorReply(kb.NoFile(id)))
+		case len(found) == 0 || !found[0].Unexpired(g.cfg.Now()) || !h.GetInternal() && !found[0].Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleEditor):
+			g.answer(c, errorReply(tenant.NoFile(id)))
 		default:
 			g.record(c, h, []kb.Event{g.tenant.DeleteFile(found[0], h.GetPrincipal(), g.cfg.Now())}, doneReply,
 				func(then func()) { g.afterFileDeleted(c, id, then) })
@@ -57,7 +58,7 @@ func (g *tenantGrain) afterFileDeleted(c grain.Call, id string, then func()) {
 
 // canDeleteFiles reports whether single files may be deleted. A purge removes them all by itself.
 func (g *tenantGrain) canDeleteFiles() bool {
-	return g.CanDecide() && g.tenant.State() != kb.TenantPurging
+	return g.CanDecide() && g.tenant.State() != tenant.StatePurging
 }
 
 // resumeFileDeletions starts the deletions that are committed and not yet running.
@@ -82,7 +83,7 @@ func (g *tenantGrain) resumeFileDeletions() {
 
 // eraseFile deletes a file's documents and its blob, in the background. The list of users is complete,
 // because the file's row is gone and no knowledge base can start to use it.
-func (g *tenantGrain) eraseFile(ctx context.Context, f kb.DeletingFile) error {
+func (g *tenantGrain) eraseFile(ctx context.Context, f tenant.DeletingFile) error {
 	users, err := storeio.ListAll(func(after string) ([]string, error) {
 		return g.cfg.Files.FileUsers(ctx, g.ID().Tenant, f.ID, after, storeio.PageSize)
 	})
@@ -114,7 +115,7 @@ func (g *tenantGrain) eraseFile(ctx context.Context, f kb.DeletingFile) error {
 }
 
 // finishFileDeletion commits the end of a deletion, or schedules a retry.
-func (g *tenantGrain) finishFileDeletion(f kb.DeletingFile, err error) {
+func (g *tenantGrain) finishFileDeletion(f tenant.DeletingFile, err error) {
 	fs := g.files
 	if !g.canDeleteFiles() {
 		delete(fs.deleting, f.ID)
@@ -131,7 +132,7 @@ func (g *tenantGrain) finishFileDeletion(f kb.DeletingFile, err error) {
 		})
 		return
 	}
-	e := &kb.FileDeleted{ID: f.ID}
+	e := &tenant.FileDeleted{ID: f.ID}
 	receipt, err := g.fileReceipt(f)
 	if err != nil {
 		g.Log().Error("signing the erasure receipt failed", "error", err)
@@ -162,7 +163,7 @@ func (g *tenantGrain) finishFileDeletion(f kb.DeletingFile, err error) {
 
 // fileReceipt returns the erasure receipt of a file. Each knowledge base issues the receipts for its own
 // documents.
-func (g *tenantGrain) fileReceipt(f kb.DeletingFile) (journal.Receipt, error) {
+func (g *tenantGrain) fileReceipt(f tenant.DeletingFile) (journal.Receipt, error) {
 	r := kb.Receipt{Target: "files/" + f.ID, Tenant: g.ID().Tenant, RequestedBy: f.By, RequestTime: f.At.UTC(), CompleteTime: g.cfg.Now(),
 		Reason: kb.ErasedByRequest, Node: g.cfg.Node, Counts: kb.ErasureCounts{Blobs: 1}}
 	if f.Expired {
@@ -192,7 +193,7 @@ func (g *tenantGrain) expireFiles() {
 	}()
 }
 
-func (g *tenantGrain) deleteExpiredFiles(list []kb.File, err error) {
+func (g *tenantGrain) deleteExpiredFiles(list []tenant.File, err error) {
 	g.files.expiring = false
 	if err != nil {
 		g.Log().Warn("reading expired files failed; will retry", "error", err)
@@ -216,7 +217,7 @@ func (g *tenantGrain) deleteExpiredFiles(list []kb.File, err error) {
 	if len(events) == expiryBatch {
 		next = now // there may be more
 	}
-	w, err := g.Enqueue(tenantState{g.tenant}, grain.System, append(events, &kb.FilesDue{At: next}))
+	w, err := g.Enqueue(tenantState{g.tenant}, grain.System, append(events, &tenant.FilesDue{At: next}))
 	if err != nil {
 		return
 	}

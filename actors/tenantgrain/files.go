@@ -9,8 +9,10 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -90,7 +92,7 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 		g.answer(c, errorReply(err))
 		return
 	}
-	_, stored, err := kb.EncodeEvent(events[0])
+	_, stored, err := event.Encode(events[0])
 	if err != nil {
 		c.Reply(nil, grain.InternalError())
 		return
@@ -116,14 +118,14 @@ func (g *tenantGrain) addFileUsage(more int64) journal.Counter {
 	grants := g.ensureStorage().grants
 	had, _ := grants.Of(fileHolder)
 	used := max(0, had.Value+more)
-	grants.ApplyReport(kb.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
+	grants.ApplyReport(tenant.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
 	return journal.Counter{Name: storagePrefix + fileHolder, Epoch: had.Version + 1, Value: used}
 }
 
 // fileOf builds the file of a request. IDs increase with time, because lists are ordered by ID.
-func (g *tenantGrain) fileOf(h *nodev1.Header, r *nodev1.AddFile) kb.File {
+func (g *tenantGrain) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
 	spec, src, now := r.GetSpec(), r.GetSource(), g.cfg.Now()
-	f := kb.File{ID: "file-" + strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""), Name: spec.GetDisplayName(), Purpose: spec.GetPurpose(),
+	f := tenant.File{ID: "file-" + strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""), Name: spec.GetDisplayName(), Purpose: spec.GetPurpose(),
 		MediaType: spec.GetMediaType(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), Blob: src.GetBlob(), Created: now, By: h.GetPrincipal(), ExpireAt: wire.TimeOf(spec.GetExpireTime())}
 	if ttl := spec.GetTtl(); ttl != nil {
 		f.ExpireAt = now.Add(ttl.AsDuration())
@@ -134,11 +136,11 @@ func (g *tenantGrain) fileOf(h *nodev1.Header, r *nodev1.AddFile) kb.File {
 	return f
 }
 
-func (g *tenantGrain) readFiles(ctx context.Context, read func(context.Context) ([]journal.File, error)) ([]kb.File, error) {
+func (g *tenantGrain) readFiles(ctx context.Context, read func(context.Context) ([]journal.File, error)) ([]tenant.File, error) {
 	rows, err := read(ctx)
-	out := make([]kb.File, len(rows))
+	out := make([]tenant.File, len(rows))
 	for i := 0; err == nil && i < len(rows); i++ {
-		out[i], err = kb.ReadFile(rows[i].Data)
+		out[i], err = tenant.ReadFile(rows[i].Data)
 	}
 	return out, err
 }

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -18,7 +19,7 @@ import (
 type tenantGrain struct {
 	grain.Core
 	cfg         *Config
-	tenant      *kb.Tenant
+	tenant      *tenant.Tenant
 	counters    []journal.Counter   // as loaded; the parts initialize themselves from these
 	storage     *storageLedger      // nil until storage is requested
 	permits     *permitLedger       // nil until permits are requested
@@ -39,7 +40,7 @@ func New(cfg *Config, id journal.Identity) actor.Actor {
 }
 
 // tenantState adapts [kb.Tenant] to [grain.State].
-type tenantState struct{ *kb.Tenant }
+type tenantState struct{ *tenant.Tenant }
 
 func (s tenantState) ApplyEvent(e journal.Event, ev kb.Event) error { return s.Apply(e.Seq, ev) }
 
@@ -113,9 +114,9 @@ func (g *tenantGrain) leave() {
 // Restore implements [grain.Behavior].
 func (g *tenantGrain) Restore(snapshot []byte) (grain.State, error) {
 	if len(snapshot) == 0 {
-		return tenantState{kb.NewTenant(g.ID().ID, g.cfg.Tier)}, nil
+		return tenantState{tenant.New(g.ID().ID, g.cfg.Tier)}, nil
 	}
-	t, err := kb.RestoreTenant(g.ID().ID, g.cfg.Tier, snapshot)
+	t, err := tenant.Restore(g.ID().ID, g.cfg.Tier, snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +174,7 @@ func (g *tenantGrain) Refusal(err error) proto.Message { return errorReply(err) 
 // HasPendingWork implements [grain.Behavior].
 func (g *tenantGrain) HasPendingWork() bool {
 	delivery := g.deliveries.NextDue()
-	return g.tenant.State() == kb.TenantPurging || len(g.tenant.DeletingFiles()) > 0 || !delivery.IsZero() && !delivery.After(g.cfg.Now())
+	return g.tenant.State() == tenant.StatePurging || len(g.tenant.DeletingFiles()) > 0 || !delivery.IsZero() && !delivery.After(g.cfg.Now())
 }
 
 // NextDue implements [grain.Behavior].

@@ -6,19 +6,20 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // importSettings imports the workspaces, role bindings and default configuration of a tenant archive.
 func (g *tenantGrain) importSettings(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_ImportSettings) {
 	r := op.ImportSettings
-	var workspaces []kb.Workspace
+	var workspaces []tenant.Workspace
 	for _, w := range r.GetWorkspaces() {
-		workspaces = append(workspaces, kb.Workspace{ID: wire.ResourceID(w.GetName()), DisplayName: w.GetDisplayName(), Created: g.cfg.Now()})
+		workspaces = append(workspaces, tenant.Workspace{ID: wire.ResourceID(w.GetName()), DisplayName: w.GetDisplayName(), Created: g.cfg.Now()})
 	}
-	var bindings []kb.Binding
+	var bindings []tenant.Binding
 	for _, b := range r.GetBindings() {
-		bindings = append(bindings, kb.Binding{Subject: b.GetSubject(), Grant: grantOf(b.GetGrant())})
+		bindings = append(bindings, tenant.Binding{Subject: b.GetSubject(), Grant: grantOf(b.GetGrant())})
 	}
 	cmd := command{reply: doneReply, rule: func() ([]kb.Event, error) {
 		events, err := g.importConfig(r)

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -18,7 +18,7 @@ import (
 // holds across moves and crashes. A grant ends when its node returns it, when the cluster view says that
 // the node is gone, or when its lease expires. By then the node has stopped its runs.
 type permitLedger struct {
-	grants  *kb.Allotments
+	grants  *tenant.Allotments
 	renewed map[string]time.Time
 	loaded  time.Time
 }
@@ -61,7 +61,7 @@ func (l *permitLedger) fairShare(holder string, limit int64) int64 {
 			at = i
 		}
 	}
-	return kb.FairShares(limit, demands)[at]
+	return tenant.FairShares(limit, demands)[at]
 }
 
 // inUse returns the permits in use, as last reported by the nodes.
@@ -75,7 +75,7 @@ func (l *permitLedger) inUse() (n int64) {
 
 func (g *tenantGrain) ensurePermits() *permitLedger {
 	if g.permits == nil {
-		g.permits = &permitLedger{grants: kb.NewAllotments(), renewed: make(map[string]time.Time), loaded: g.cfg.Now()}
+		g.permits = &permitLedger{grants: tenant.NewAllotments(), renewed: make(map[string]time.Time), loaded: g.cfg.Now()}
 		for _, c := range g.counters {
 			if holder, ok := strings.CutPrefix(c.Name, permitPrefix); ok {
 				g.permits.grants.Load(holder, c.Epoch, c.Value)
@@ -105,7 +105,7 @@ func (g *tenantGrain) leasePermits(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 	if !exists {
 		used = 0 // the grant has ended, and other nodes may hold its permits
 	}
-	if !s.grants.ApplyReport(kb.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
+	if !s.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
 		g.answer(c, permitReply(had, had.Value, limit))
 		return
 	}
@@ -132,7 +132,7 @@ func (g *tenantGrain) leasePermits(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 	g.commitCounters(c, reply, set, clear...)
 }
 
-func permitReply(a kb.Allotment, share, limit int64) *nodev1.TenantReply {
+func permitReply(a tenant.Allotment, share, limit int64) *nodev1.TenantReply {
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_PlaceLease{PlaceLease: &nodev1.PlaceLease{
 		Version: a.Version, Granted: a.Value, Share: share, Limit: limit, Ttl: durationpb.New(sched.PermitTTL)}}}
 }

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -74,7 +75,7 @@ func (g *tenantGrain) purgeWhenDue() {
 	switch {
 	case at.IsZero():
 		return
-	case g.tenant.State() == kb.TenantPurging:
+	case g.tenant.State() == tenant.StatePurging:
 		g.startPurge()
 		return
 	case g.cfg.Now().Before(at):

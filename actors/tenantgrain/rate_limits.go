@@ -10,7 +10,8 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -21,16 +22,16 @@ import (
 // reservation committed under this activation's fence, which every later owner counts as used.
 type rateLimits struct {
 	lessor string // identifies this activation
-	meters map[kb.Meter]*rateMeter
+	meters map[tenant.Meter]*rateMeter
 
 	// The meters of API keys and scoped tokens are kept in memory, for the current window only. So
 	// they have no burst, and start over with a new owner.
-	credentials      map[kb.Meter]*rateMeter
+	credentials      map[tenant.Meter]*rateMeter
 	credentialWindow time.Time
 }
 
 type rateMeter struct {
-	rate       *kb.Rate
+	rate       *tenant.Rate
 	committing bool
 	parked     []func(error) // requests that wait for the commit
 }
@@ -39,45 +40,45 @@ type rateMeter struct {
 type reservationsReleasedMsg struct{}
 
 // meter returns a meter, advanced to the current window.
-func (g *tenantGrain) meter(m kb.Meter) *rateMeter {
+func (g *tenantGrain) meter(m tenant.Meter) *rateMeter {
 	if g.rates == nil {
-		g.rates = &rateLimits{lessor: uuid.NewString(), meters: make(map[kb.Meter]*rateMeter)}
+		g.rates = &rateLimits{lessor: uuid.NewString(), meters: make(map[tenant.Meter]*rateMeter)}
 	}
-	if m.Kind() == kb.MeterCredential {
+	if m.Kind() == tenant.MeterCredential {
 		return g.rates.credentialMeter(m, g.cfg.Now())
 	}
 	r := g.rates.meters[m]
 	if r == nil {
-		r = &rateMeter{rate: kb.NewRate(m, rateRecord(m, g.counters))}
+		r = &rateMeter{rate: tenant.NewRate(m, rateRecord(m, g.counters))}
 		g.rates.meters[m] = r
 	}
 	r.rate.Roll(g.cfg.Now(), m.Base(g.tenant.Limits()))
 	return r
 }
 
-func (l *rateLimits) credentialMeter(m kb.Meter, now time.Time) *rateMeter {
+func (l *rateLimits) credentialMeter(m tenant.Meter, now time.Time) *rateMeter {
 	if window := now.Truncate(m.Period()); !window.Equal(l.credentialWindow) {
-		l.credentials, l.credentialWindow = make(map[kb.Meter]*rateMeter), window
+		l.credentials, l.credentialWindow = make(map[tenant.Meter]*rateMeter), window
 	}
 	r := l.credentials[m]
 	if r == nil {
-		r = &rateMeter{rate: kb.NewRate(m, nil)}
-		r.rate.Roll(now, m.Base(kb.Limits{}))
+		r = &rateMeter{rate: tenant.NewRate(m, nil)}
+		r.rate.Roll(now, m.Base(settings.Limits{}))
 		l.credentials[m] = r
 	}
 	return r
 }
 
 // reservedName and bankName name the counters of a meter. Their epoch is the window.
-func reservedName(m kb.Meter) string { return "rate/" + string(m) }
+func reservedName(m tenant.Meter) string { return "rate/" + string(m) }
 
-func bankName(m kb.Meter) string { return "rate/" + string(m) + "/bank" }
+func bankName(m tenant.Meter) string { return "rate/" + string(m) + "/bank" }
 
-func rateRecord(m kb.Meter, counters []journal.Counter) *kb.RateRecord {
-	var rec *kb.RateRecord
+func rateRecord(m tenant.Meter, counters []journal.Counter) *tenant.RateRecord {
+	var rec *tenant.RateRecord
 	for _, c := range counters {
 		if c.Name == reservedName(m) {
-			rec = &kb.RateRecord{Window: c.Epoch, Reserved: c.Value}
+			rec = &tenant.RateRecord{Window: c.Epoch, Reserved: c.Value}
 		}
 	}
 	for _, c := range counters {
@@ -88,12 +89,12 @@ func rateRecord(m kb.Meter, counters []journal.Counter) *kb.RateRecord {
 	return rec
 }
 
-func rateCounters(m kb.Meter, rec kb.RateRecord) []journal.Counter {
+func rateCounters(m tenant.Meter, rec tenant.RateRecord) []journal.Counter {
 	return []journal.Counter{{Name: reservedName(m), Epoch: rec.Window, Value: rec.Reserved}, {Name: bankName(m), Epoch: rec.Window, Value: rec.Bank}}
 }
 
 func (g *tenantGrain) leaseTokens(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseTokens) {
-	if kb.Meter(op.LeaseTokens.GetMeter()).Period() == 0 { // a meter of a later release
+	if tenant.Meter(op.LeaseTokens.GetMeter()).Period() == 0 { // a meter of a later release
 		g.answer(c, unknownOperationReply())
 		return
 	}
@@ -106,12 +107,12 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 		c.Reply(nil, g.Err())
 		return
 	}
-	m := kb.Meter(q.GetMeter())
+	m := tenant.Meter(q.GetMeter())
 	r := g.meter(m)
-	lease, rec := r.rate.Lease(kb.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
+	lease, rec := r.rate.Lease(tenant.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
 		Window: q.GetWindow(), Held: q.GetHeld(), Used: q.GetUsed(), Want: q.GetWant(), Background: q.GetBackground(),
 		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), m.Base(g.tenant.Limits()))
-	if rec != nil && m.Kind() == kb.MeterCredential {
+	if rec != nil && m.Kind() == tenant.MeterCredential {
 		r.rate.Committed(*rec)
 		g.grantTokens(c, q)
 		return
@@ -131,7 +132,7 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 
 // reserve commits a reservation and calls then. If a reservation is already in flight, then waits for that
 // one instead.
-func (g *tenantGrain) reserve(m kb.Meter, r *rateMeter, rec kb.RateRecord, then func(error)) {
+func (g *tenantGrain) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecord, then func(error)) {
 	if len(r.parked) >= grain.MaxWaiting {
 		then(grain.BusyError())
 		return
@@ -195,7 +196,7 @@ func (g *tenantGrain) releaseReservations() bool {
 // rateQuotas returns the usage of the rate limits.
 func (g *tenantGrain) rateQuotas() []*granaryv1.Quota {
 	out := make([]*granaryv1.Quota, 0, 2)
-	for _, m := range []kb.Meter{kb.MeterCalls, kb.MeterVectors} {
+	for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
 		u := g.meter(m).rate.Usage(m.Base(g.tenant.Limits()))
 		out = append(out, &granaryv1.Quota{Metric: metricOf(m), Limit: u.Base + u.Bank, Base: u.Base, BurstAvailable: u.BurstLeft,
 			Used: u.Used, GrantedUnused: u.GrantedUnused, Remaining: u.Remaining, WindowStart: wire.Timestamp(u.Start), ResetTime: wire.Timestamp(u.Reset)})
@@ -203,8 +204,8 @@ func (g *tenantGrain) rateQuotas() []*granaryv1.Quota {
 	return slices.Clip(out)
 }
 
-func metricOf(m kb.Meter) string {
-	if m == kb.MeterVectors {
+func metricOf(m tenant.Meter) string {
+	if m == tenant.MeterVectors {
 		return "vector_operations_per_minute"
 	}
 	return "api_calls_per_hour"

@@ -7,6 +7,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // purgeReceipt returns the erasure receipt of a tenant: the sum of its knowledge bases' receipts, plus its
@@ -69,7 +70,7 @@ func (g *tenantGrain) findDeleteRequest(ctx context.Context, head int64) (reques
 			return request
 		}
 		for _, e := range page {
-			if e.Type == (*kb.TenantDeleteRequested)(nil).Type() {
+			if e.Type == (*tenant.DeleteRequested)(nil).Type() {
 				request = e
 			}
 		}

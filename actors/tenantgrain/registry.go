@@ -6,6 +6,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -14,7 +15,7 @@ import (
 func (g *tenantGrain) register(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_Register) {
 	r := op.Register
 	g.subscribe(r.GetId())
-	entry := kb.KBEntry{ID: r.GetId(), UID: r.GetUid(), DisplayName: r.GetDisplayName(), Workspace: r.GetWorkspace(), Created: r.GetCreateTime().AsTime()}
+	entry := tenant.KBEntry{ID: r.GetId(), UID: r.GetUid(), DisplayName: r.GetDisplayName(), Workspace: r.GetWorkspace(), Created: r.GetCreateTime().AsTime()}
 	g.decide(c, h, func() []kb.Event { return g.tenant.Register(entry) }, false)
 }
 
@@ -45,11 +46,11 @@ func (g *tenantGrain) listKnowledgeBases(h *nodev1.Header, op *nodev1.TenantCall
 		}
 	}
 	grants := wire.GrantsOf(h)
-	wanted := func(e kb.KBEntry) bool {
+	wanted := func(e tenant.KBEntry) bool {
 		w := kb.WorkspaceOr(e.Workspace)
-		return (r.GetWorkspace() == "" || r.GetWorkspace() == w) && (h.GetInternal() || kb.AllowsKB(grants, kb.RoleViewer, w, e.ID))
+		return (r.GetWorkspace() == "" || r.GetWorkspace() == w) && (h.GetInternal() || tenant.AllowsKB(grants, tenant.RoleViewer, w, e.ID))
 	}
-	var page []kb.KBEntry
+	var page []tenant.KBEntry
 	var more bool
 	if size := wire.PageSize(r.GetPageSize(), 1000); r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_UNSPECIFIED {
 		page, more = g.tenant.ListWhere(after, size, wanted)

@@ -3,6 +3,7 @@ package tenantgrain
 import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -12,7 +13,7 @@ func (g *tenantGrain) restoreTenant(c grain.Call, h *nodev1.Header, op *nodev1.T
 		if g.cfg.Format() < kb.FormatNewest { // its knowledge bases could not be restored
 			return nil, kb.UpgradeUnfinished()
 		}
-		from, err := kb.RestoreTenant(g.tenant.ID(), g.tenant.Tier(), op.RestoreTenant.GetState())
+		from, err := tenant.Restore(g.tenant.ID(), g.tenant.Tier(), op.RestoreTenant.GetState())
 		if err != nil {
 			return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonBackupInvalid, "the tenant's state in the backup is unreadable")
 		}

@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -50,11 +51,11 @@ func (g *tenantGrain) decideConfig(c grain.Call, h *nodev1.Header, r *granaryv1.
 }
 
 // checkConfig validates default settings, alone and merged with the built-in ones.
-func (g *tenantGrain) checkConfig(config kb.Config) error {
-	if err := config.Validate(g.cfg.Models.Offers); err != nil {
+func (g *tenantGrain) checkConfig(config settings.Config) error {
+	if err := kb.ConfigError(config.Violations(g.cfg.Models.Offers)); err != nil {
 		return err
 	}
-	return kb.Resolve(g.cfg.Models.BuiltInConfig(), config, kb.Config{}, kb.Config{}).ValidateEffective()
+	return kb.ConfigError(settings.Resolve(g.cfg.Models.BuiltInConfig(), config, settings.Config{}, settings.Config{}).Violations())
 }
 
 // configure commits new settings and publishes them before it replies.
@@ -106,7 +107,7 @@ func (g *tenantGrain) tenantProto() *granaryv1.Tenant {
 	out := &granaryv1.Tenant{Name: "tenants/" + t.ID(), Tier: string(t.Tier()), Limits: wire.LimitsProto(g.limits()),
 		DefaultConfig: wire.ConfigProto(t.Config()), ConfigVersion: t.ConfigVersion(), Etag: t.Etag(),
 		State: granaryv1.TenantState(t.State()), DisplayName: t.Spec().DisplayName}
-	if o := t.Spec().Overrides; o != (kb.Limits{}) {
+	if o := t.Spec().Overrides; o != (settings.Limits{}) {
 		out.LimitOverrides = wire.LimitsProto(o)
 	}
 	return out
@@ -114,10 +115,10 @@ func (g *tenantGrain) tenantProto() *granaryv1.Tenant {
 
 // limits returns the effective limits. Large documents wait for the end of a rolling upgrade, because the
 // previous release cannot read them.
-func (g *tenantGrain) limits() kb.Limits {
+func (g *tenantGrain) limits() settings.Limits {
 	l := g.tenant.Limits()
 	if !g.cfg.Upgraded() {
-		l.FileBytes = min(l.FileBytes, kb.DefaultFileBytes)
+		l.FileBytes = min(l.FileBytes, settings.DefaultFileBytes)
 	}
 	return l
 }

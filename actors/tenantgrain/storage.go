@@ -11,13 +11,14 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // storageLedger divides the tenant's storage quota among its knowledge bases. A request that does not fit
 // waits while unused grants are recalled from the others. It is rejected if nothing is left to recall.
 type storageLedger struct {
-	grants  *kb.Allotments
+	grants  *tenant.Allotments
 	parked  []*storageRequest // wait for the recall in flight
 	next    []*storageRequest // arrived since, and wait for the next recall
 	pending bool              // a recall is in flight
@@ -42,12 +43,12 @@ const storagePrefix = "storage/"
 // ensureStorage returns the storage ledger, which it restores from the counters on first use.
 func (g *tenantGrain) ensureStorage() *storageLedger {
 	if g.storage == nil {
-		g.storage = &storageLedger{grants: kb.NewAllotments()}
+		g.storage = &storageLedger{grants: tenant.NewAllotments()}
 		for _, c := range g.counters {
 			if id, ok := strings.CutPrefix(c.Name, storagePrefix); ok {
 				g.storage.grants.Load(id, c.Epoch, c.Value)
 				if id == fileHolder { // files use all of their grant
-					g.storage.grants.ApplyReport(kb.AllotmentRequest{Holder: id, Version: c.Epoch, Held: -1, Used: c.Value})
+					g.storage.grants.ApplyReport(tenant.AllotmentRequest{Holder: id, Version: c.Epoch, Held: -1, Used: c.Value})
 				}
 			}
 		}
@@ -65,7 +66,7 @@ func (g *tenantGrain) leaseStorage(c grain.Call, _ *nodev1.Header, op *nodev1.Te
 	}
 	_, holds := s.grants.Of(q.GetId())
 	stale := !holds && q.GetUsed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) // delayed request of an erased knowledge base
-	if stale || !s.grants.ApplyReport(kb.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
+	if stale || !s.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
 		had, _ := s.grants.Of(q.GetId())
 		g.answer(c, storageReply(had, nil))
 		return
@@ -82,7 +83,7 @@ func (g *tenantGrain) decideStorage(c grain.Call, q *nodev1.LeaseStorage, recall
 		g.answer(c, storageReply(had, nil)) // superseded by a newer request
 		return
 	}
-	wish, block := q.GetWish(), kb.StorageBlock(limit)
+	wish, block := q.GetWish(), tenant.StorageBlock(limit)
 	if wish > 0 {
 		wish += block
 	}
@@ -128,7 +129,7 @@ func (g *tenantGrain) commitStorage(c grain.Call, q *nodev1.LeaseStorage, refusa
 	g.commitCounters(c, reply, []journal.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
 }
 
-func storageReply(a kb.Allotment, refusal *kb.Error) *nodev1.TenantReply {
+func storageReply(a tenant.Allotment, refusal *kb.Error) *nodev1.TenantReply {
 	out := &nodev1.StorageGrant{Version: a.Version, Granted: a.Value}
 	if refusal != nil {
 		out.Refusal = wire.ErrorProto(refusal)
@@ -214,7 +215,7 @@ func (g *tenantGrain) onRecalled(m *recalledMsg) {
 		if _, exists := s.grants.Of(id); !exists {
 			continue
 		}
-		if s.grants.ApplyReport(kb.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
+		if s.grants.ApplyReport(tenant.AllotmentRequest{Holder: id, Version: h.GetVersion(), Held: h.GetHeld(), Used: h.GetUsed()}) {
 			now, _ := s.grants.Of(id)
 			returned = append(returned, journal.Counter{Name: storagePrefix + id, Epoch: now.Version, Value: now.Value})
 		}

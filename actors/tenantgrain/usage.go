@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -34,7 +35,7 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 	limits, rates := g.tenant.Limits(), g.rateQuotas()
 	permits := g.permitQuota()
 	entries := g.viewable(h)
-	known := make(map[string]kb.Allotment)
+	known := make(map[string]tenant.Allotment)
 	sum := g.ensureStorage().grants.Sum()
 	for _, id := range g.ensureStorage().grants.Holders() {
 		known[id], _ = g.ensureStorage().grants.Of(id)
@@ -66,17 +67,17 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 	}()
 }
 
-func (g *tenantGrain) viewable(h *nodev1.Header) []kb.KBEntry {
+func (g *tenantGrain) viewable(h *nodev1.Header) []tenant.KBEntry {
 	grants := wire.GrantsOf(h)
-	out, _ := g.tenant.ListWhere("", maxUsageEntries, func(e kb.KBEntry) bool {
-		return h.GetInternal() || kb.AllowsKB(grants, kb.RoleViewer, kb.WorkspaceOr(e.Workspace), e.ID)
+	out, _ := g.tenant.ListWhere("", maxUsageEntries, func(e tenant.KBEntry) bool {
+		return h.GetInternal() || tenant.AllowsKB(grants, tenant.RoleViewer, kb.WorkspaceOr(e.Workspace), e.ID)
 	})
 	return out
 }
 
 // fetchUsage queries the usage of knowledge bases; the entry of an unreachable one is nil. It blocks, so
 // it must not run on the mailbox.
-func (g *tenantGrain) fetchUsage(caller *nodev1.Header, entries []kb.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
+func (g *tenantGrain) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ids, out := make([]string, len(entries)), make(map[string]*nodev1.Use, len(entries))
@@ -149,7 +150,7 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 
 // recountFiles adds the stored bytes of files. A file that is being deleted counts until its deletion is
 // committed.
-func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []kb.DeletingFile) error {
+func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []tenant.DeletingFile) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grain.RecountTimeout)
 	defer cancel()
 	for _, f := range leaving {

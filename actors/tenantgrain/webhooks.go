@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -21,7 +22,7 @@ const defaultSecretOverlap = 24 * time.Hour
 func (g *tenantGrain) createWebhook(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateWebhook) {
 	r := op.CreateWebhook
 	g.changeWebhook(c, h, r.GetId(), func() ([]kb.Event, error) {
-		w := kb.Webhook{ID: r.GetId(), Secrets: []kb.WebhookSecret{{Salt: r.GetSalt()}}, Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
+		w := tenant.Webhook{ID: r.GetId(), Secrets: []tenant.WebhookSecret{{Salt: r.GetSalt()}}, Created: g.cfg.Now(), CreatedBy: h.GetPrincipal()}
 		for _, path := range webhookFields {
 			if err := g.editWebhook(&w, r.GetRequest().GetWebhook(), path); err != nil {
 				return nil, err
@@ -36,7 +37,7 @@ func (g *tenantGrain) updateWebhook(c grain.Call, h *nodev1.Header, op *nodev1.T
 	id := wire.ResourceID(r.GetWebhook().GetName())
 	g.changeWebhook(c, h, id, func() ([]kb.Event, error) {
 		var invalid error
-		events, err := g.tenant.UpdateWebhook(id, func(w *kb.Webhook) {
+		events, err := g.tenant.UpdateWebhook(id, func(w *tenant.Webhook) {
 			for _, path := range r.GetUpdateMask().GetPaths() {
 				invalid = errors.Join(invalid, g.editWebhook(w, r.GetWebhook(), path))
 			}
@@ -84,7 +85,7 @@ func (g *tenantGrain) listWebhooks(_ *nodev1.Header, _ *nodev1.TenantCall_ListWe
 var webhookFields = []string{"url", "display_name", "event_types", "knowledge_bases", "disabled"}
 
 // editWebhook copies one field of a request into w.
-func (g *tenantGrain) editWebhook(w *kb.Webhook, from *granaryv1.Webhook, path string) error {
+func (g *tenantGrain) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path string) error {
 	switch path {
 	case "url":
 		if g.cfg.Webhooks.Sender == nil {
@@ -106,7 +107,7 @@ func (g *tenantGrain) editWebhook(w *kb.Webhook, from *granaryv1.Webhook, path s
 	case "disabled":
 		why := ""
 		if from.GetDisabled() {
-			why = cmp.Or(w.Disabled, kb.WebhookRequested)
+			why = cmp.Or(w.Disabled, tenant.WebhookRequested)
 		}
 		w.Disable(why, g.cfg.Now())
 	default:
@@ -134,7 +135,7 @@ func (g *tenantGrain) webhookReply(id string) *nodev1.TenantReply {
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Webhook{Webhook: &nodev1.WebhookRecord{Webhook: g.webhookProto(w), Salt: w.Secrets[0].Salt}}}
 }
 
-func (g *tenantGrain) webhookProto(w kb.Webhook) *granaryv1.Webhook {
+func (g *tenantGrain) webhookProto(w tenant.Webhook) *granaryv1.Webhook {
 	out := &granaryv1.Webhook{Name: wire.WebhookName(w.ID), Url: w.URL, DisplayName: w.DisplayName, EventTypes: w.EventTypes, Disabled: w.Disabled != "",
 		DisabledReason: w.Disabled, DisabledTime: wire.Timestamp(w.DisabledAt), CreateTime: wire.Timestamp(w.Created), CreatedBy: w.CreatedBy,
 		FailingSince: wire.Timestamp(g.deliveries.FailingSince(w.ID))}

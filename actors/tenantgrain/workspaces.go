@@ -4,12 +4,13 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func (g *tenantGrain) createWorkspace(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_CreateWorkspace) {
-	w := kb.Workspace{ID: op.CreateWorkspace.GetWorkspaceId(), DisplayName: op.CreateWorkspace.GetDisplayName(), Created: g.cfg.Now()}
+	w := tenant.Workspace{ID: op.CreateWorkspace.GetWorkspaceId(), DisplayName: op.CreateWorkspace.GetDisplayName(), Created: g.cfg.Now()}
 	g.execute(c, h, command{reply: func() *nodev1.TenantReply { return workspaceReply(w) },
 		rule: func() ([]kb.Event, error) { return g.tenant.CreateWorkspace(w) }})
 }
@@ -50,15 +51,15 @@ func (g *tenantGrain) listWorkspaces(h *nodev1.Header, op *nodev1.TenantCall_Lis
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Workspaces{Workspaces: out}}
 }
 
-func (g *tenantGrain) workspace(id string) kb.Workspace {
+func (g *tenantGrain) workspace(id string) tenant.Workspace {
 	w, _ := g.tenant.Workspace(id)
 	return w
 }
 
-func workspaceProto(w kb.Workspace) *granaryv1.Workspace {
+func workspaceProto(w tenant.Workspace) *granaryv1.Workspace {
 	return &granaryv1.Workspace{Name: "workspaces/" + w.ID, DisplayName: w.DisplayName, CreateTime: wire.Timestamp(w.Created)}
 }
 
-func workspaceReply(w kb.Workspace) *nodev1.TenantReply {
+func workspaceReply(w tenant.Workspace) *nodev1.TenantReply {
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Workspace{Workspace: workspaceProto(w)}}
 }

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -42,17 +43,17 @@ func (d *Dispatcher) Observe(w *grain.Write, events []kb.Event) {
 	}
 	for i, e := range events {
 		switch e := e.(type) {
-		case *kb.WebhookSet:
+		case *tenant.WebhookSet:
 			if o := d.outboxes[e.Webhook.ID]; o != nil {
 				w.ClearCounters = append(w.ClearCounters, o.reconfigure(e.Webhook.ID, e.Webhook.Disabled != "")...)
 			}
-		case *kb.WebhookRemoved:
+		case *tenant.WebhookRemoved:
 			if o := d.outboxes[e.ID]; o != nil {
 				w.ClearCounters = append(w.ClearCounters, o.counterNames(e.ID)...)
 				delete(d.outboxes, e.ID)
 			}
 			d.background(func(ctx context.Context) { d.dropLog(ctx, e.ID) }, func() {})
-		case *kb.KBUnregistered:
+		case *tenant.KBUnregistered:
 			d.observeDeletion(w, e.ID, w.Events[i].Seq)
 		}
 	}
@@ -64,7 +65,7 @@ func (d *Dispatcher) observeDeletion(w *grain.Write, id string, seq int64) {
 		o := d.ensureOutbox(hook.ID)
 		w.ClearCounters = append(w.ClearCounters, o.forget(hook.ID, id)...)
 		d.pruneLog(hook.ID, o, id)
-		if hook.Disabled == "" && hook.Matches(kb.EventKBDeleted, id) && o.notify(tenantFeed, seq, seq) {
+		if hook.Disabled == "" && hook.Matches(tenant.EventKBDeleted, id) && o.notify(tenantFeed, seq, seq) {
 			w.SetCounters = append(w.SetCounters, feedCounter(hook.ID, tenantFeed, o.feeds[tenantFeed]))
 		}
 	}
@@ -72,7 +73,7 @@ func (d *Dispatcher) observeDeletion(w *grain.Write, id string, seq int64) {
 
 // Replay queues all events of a webhook since a point in time, and ends its backoff. It returns
 // the counters to commit.
-func (d *Dispatcher) Replay(w kb.Webhook, since time.Time) (set []journal.Counter) {
+func (d *Dispatcher) Replay(w tenant.Webhook, since time.Time) (set []journal.Counter) {
 	feeds := []string{tenantFeed}
 	all, _ := d.host.Tenant().List("", 1<<20)
 	for _, e := range all {
@@ -115,7 +116,7 @@ func (d *Dispatcher) FailingSince(webhook string) time.Time {
 
 // SendTest delivers a sample event once, bypassing the outbox and the log. It calls then on
 // another goroutine, with nil if ctx or the activation ended first.
-func (d *Dispatcher) SendTest(ctx context.Context, w kb.Webhook, eventType string, then func(*granaryv1.WebhookDelivery)) {
+func (d *Dispatcher) SendTest(ctx context.Context, w tenant.Webhook, eventType string, then func(*granaryv1.WebhookDelivery)) {
 	tenant := d.host.ID().Tenant
 	p := samplePayload(tenant, eventType, strings.ReplaceAll(uuid.NewString(), "-", ""), d.cfg.Now())
 	salts := w.Salts(d.cfg.Now())

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -26,7 +27,7 @@ type batch struct {
 	cfg         *Config
 	tenant      string
 	head        int64 // of the tenant's journal
-	hook        kb.Webhook
+	hook        tenant.Webhook
 	salts       [][]byte
 	concurrency int
 	stop        <-chan struct{} // closed: start no further delivery
@@ -185,7 +186,7 @@ type attemptResult struct {
 }
 
 // deliver sends a payload. It returns nil if ctx ended first.
-func deliver(ctx context.Context, cfg *Config, tenant string, w *kb.Webhook, salts [][]byte, p *payload) *attemptResult {
+func deliver(ctx context.Context, cfg *Config, tenant string, w *tenant.Webhook, salts [][]byte, p *payload) *attemptResult {
 	started := cfg.Now()
 	response, err := cfg.Sender.Send(ctx, Message{Tenant: tenant, Webhook: w.ID, Salts: salts, URL: w.URL, ID: p.id, Body: p.encode()})
 	out := &attemptResult{attempt: attempt{payload: p, started: started, took: cfg.Now().Sub(started), status: response.Status},
@@ -203,7 +204,7 @@ func deliver(ctx context.Context, cfg *Config, tenant string, w *kb.Webhook, sal
 }
 
 // newBatch plans the next batch of a webhook.
-func (d *Dispatcher) newBatch(w kb.Webhook, o *outbox) *batch {
+func (d *Dispatcher) newBatch(w tenant.Webhook, o *outbox) *batch {
 	now := d.cfg.Now()
 	b := &batch{cfg: d.cfg, tenant: d.host.ID().Tenant, head: d.host.Committed(), hook: w, salts: w.Salts(now),
 		concurrency: feedsPerBatch, stop: d.stop, until: now.Add(batchTime)}

@@ -8,6 +8,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // Host is the tenant grain as its dispatcher sees it. ID, Log and Tell are safe on any
@@ -19,7 +20,7 @@ type Host interface {
 	Tell(msg any)
 
 	// Tenant returns the current state, including uncommitted events.
-	Tenant() *kb.Tenant
+	Tenant() *tenant.Tenant
 	// Committed returns the sequence number of the tenant's last committed event.
 	Committed() int64
 	// CanDeliver reports whether the activation may start a batch.
@@ -99,7 +100,7 @@ func (d *Dispatcher) Dispatch() {
 	}
 }
 
-func (d *Dispatcher) startBatch(w kb.Webhook, o *outbox) {
+func (d *Dispatcher) startBatch(w tenant.Webhook, o *outbox) {
 	o.busy = true
 	b := d.newBatch(w, o)
 	d.background(b.run, func() {
@@ -125,7 +126,7 @@ func (d *Dispatcher) NextDue() (at time.Time) {
 
 // isEnabled reports whether anything is delivered. A suspended tenant keeps its backlog.
 func (d *Dispatcher) isEnabled() bool {
-	return d != nil && d.cfg.Sender != nil && d.host.Tenant().State() == kb.TenantActive
+	return d != nil && d.cfg.Sender != nil && d.host.Tenant().State() == tenant.StateActive
 }
 
 // background runs work on its own goroutine, and then done on the mailbox if the activation

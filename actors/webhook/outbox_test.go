@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // fixture is an outbox of the webhook "w", with a clock and the counters that a grain would commit.
@@ -47,7 +47,7 @@ func (f *fixture) send(last int64, rejected ...int64) string {
 		progress.rejected = append(progress.rejected, eventRef{"docs", seq})
 		progress.beforeRejection = rejected[0] - 1
 	}
-	b := &batch{hook: kb.Webhook{ID: "w"}, feeds: []*feedProgress{progress}}
+	b := &batch{hook: tenant.Webhook{ID: "w"}, feeds: []*feedProgress{progress}}
 	b.accepted.Store(int32(last-f.feeds["docs"].after) - int32(len(rejected)))
 	return f.finish(b)
 }
@@ -104,7 +104,7 @@ func TestAFailingEndpointKeepsItsBacklogAndBacksOff(t *testing.T) {
 		t.Fatalf("cursor %d, failing since %v", f.feeds["docs"].after, f.failingSince)
 	}
 	f.now = since.Add(disableAfter)
-	if reason := f.send(11, 10, 11); reason != kb.WebhookFailing {
+	if reason := f.send(11, 10, 11); reason != tenant.WebhookFailing {
 		t.Errorf("disabled %q after %v", reason, disableAfter)
 	}
 }
@@ -121,7 +121,7 @@ func TestARejectedEventIsRetriedAloneAndThenGivenUp(t *testing.T) {
 			t.Fatalf("%v is retried early", early)
 		}
 		f.now = f.due()
-		f.finish(&batch{hook: kb.Webhook{ID: "w"}, retries: []*retryProgress{{at: f.dueRetries(f.now)[0], rejected: true}}})
+		f.finish(&batch{hook: tenant.Webhook{ID: "w"}, retries: []*retryProgress{{at: f.dueRetries(f.now)[0], rejected: true}}})
 	}
 	if took := f.now.Sub(first).Round(24 * time.Hour); attempts != 10 || took != 72*time.Hour {
 		t.Errorf("given up after %d attempts in %v", attempts, took)

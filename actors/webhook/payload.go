@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/typedmeta"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -73,14 +74,14 @@ func (p *payload) encode() []byte {
 
 // newPayload returns the payload of a knowledge base's event, or nil if the event type is not delivered. d
 // is the current state of the event's document, or nil if it was deleted.
-func newPayload(tenant, id, uid string, e *granaryv1.Event, d *granaryv1.Document) *payload {
-	typ := kb.WebhookEventType(e.GetType())
+func newPayload(tenantID, id, uid string, e *granaryv1.Event, d *granaryv1.Document) *payload {
+	typ := tenant.WebhookEventType(e.GetType())
 	if typ == "" {
 		return nil
 	}
 	details := e.GetDetails()
 	p := &payload{at: eventRef{id, e.GetRevision()}, id: messageID(uid, strconv.FormatInt(e.GetRevision(), 10)), subject: wire.KBName(id),
-		payloadBody: payloadBody{Type: typ, Timestamp: e.GetTime().AsTime(), Data: payloadData{Tenant: tenant, KnowledgeBase: wire.KBName(id),
+		payloadBody: payloadBody{Type: typ, Timestamp: e.GetTime().AsTime(), Data: payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName(id),
 			Revision: e.GetRevision(), Document: e.GetDocument(), Version: e.GetVersion(), DisplayName: details["display_name"], Origin: details["origin"],
 			Reason: details["reason"]}}}
 	if e.GetDocument() != "" {
@@ -95,7 +96,7 @@ func newPayload(tenant, id, uid string, e *granaryv1.Event, d *granaryv1.Documen
 	if err := e.GetError(); err != nil {
 		p.Data.Error = &payloadError{err.GetReason(), err.GetMessage()}
 	}
-	if typ == kb.EventDocumentReady {
+	if typ == tenant.EventDocumentReady {
 		n := int64(d.GetChunkCount())
 		if chunks, err := strconv.ParseInt(details["chunks"], 10, 64); err == nil {
 			n = chunks
@@ -106,20 +107,20 @@ func newPayload(tenant, id, uid string, e *granaryv1.Event, d *granaryv1.Documen
 }
 
 // newTenantPayload returns the payload of a tenant's event, or nil if the event type is not delivered.
-func newTenantPayload(tenant string, e journal.Event) *payload {
-	typ := kb.WebhookEventType(e.Type)
-	ev, err := kb.DecodeEvent(e.Type, e.Data)
-	gone, ok := ev.(*kb.KBUnregistered)
+func newTenantPayload(tenantID string, e journal.Event) *payload {
+	typ := tenant.WebhookEventType(e.Type)
+	ev, err := event.Decode(e.Type, e.Data)
+	gone, ok := ev.(*tenant.KBUnregistered)
 	if typ == "" || err != nil || !ok {
 		return nil
 	}
 	return &payload{at: eventRef{tenantFeed, e.Seq}, id: messageID(gone.UID, "deleted"), subject: wire.KBName(gone.ID),
-		payloadBody: payloadBody{Type: typ, Timestamp: e.Time, Data: payloadData{Tenant: tenant, KnowledgeBase: wire.KBName(gone.ID)}}}
+		payloadBody: payloadBody{Type: typ, Timestamp: e.Time, Data: payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName(gone.ID)}}}
 }
 
 // samplePayload returns a test payload of an event type, with example data.
-func samplePayload(tenant, typ, id string, now time.Time) *payload {
-	data := payloadData{Tenant: tenant, KnowledgeBase: wire.KBName("example"), Revision: 42}
+func samplePayload(tenantID, typ, id string, now time.Time) *payload {
+	data := payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName("example"), Revision: 42}
 	subject := data.KnowledgeBase
 	if strings.HasPrefix(typ, "document.") {
 		data.Document, data.Version, data.DisplayName, data.Origin = wire.DocumentName("example", "example.md"), 1, "example.md", "docs/example.md"
@@ -127,12 +128,12 @@ func samplePayload(tenant, typ, id string, now time.Time) *payload {
 		subject = data.Document
 	}
 	switch typ {
-	case kb.EventDocumentReady:
+	case tenant.EventDocumentReady:
 		n := int64(3)
 		data.Chunks = &n
-	case kb.EventDocumentFailed:
+	case tenant.EventDocumentFailed:
 		data.Error = &payloadError{"MALFORMED", "the document is damaged"}
-	case kb.EventKBDeleted:
+	case tenant.EventKBDeleted:
 		data.Revision = 0
 	}
 	return &payload{id: "msg_test_" + id, subject: subject, payloadBody: payloadBody{Type: typ, Timestamp: now, Data: data}}

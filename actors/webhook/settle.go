@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // finishBatch commits the result of a batch and continues. If the webhook was disabled
@@ -33,7 +34,7 @@ func (d *Dispatcher) disable(id, reason string) []kb.Event {
 	if reason == "" {
 		return nil
 	}
-	events, err := d.host.Tenant().UpdateWebhook(id, func(w *kb.Webhook) { w.Disable(reason, d.cfg.Now()) })
+	events, err := d.host.Tenant().UpdateWebhook(id, func(w *tenant.Webhook) { w.Disable(reason, d.cfg.Now()) })
 	if err != nil {
 		return nil
 	}
@@ -52,9 +53,9 @@ func (o *outbox) settle(b *batch, now time.Time, jitter func() float64) (set []j
 	exhausted := !accepted && rejected > 0 && !o.failingSince.IsZero() && now.Sub(o.failingSince) >= disableAfter
 	switch {
 	case b.gone.Load():
-		return nil, nil, kb.WebhookGone
+		return nil, nil, tenant.WebhookGone
 	case exhausted && rejected > 1:
-		return nil, nil, kb.WebhookFailing
+		return nil, nil, tenant.WebhookFailing
 	case accepted || exhausted: // an endpoint that rejected only one event may accept others
 		clear = append(clear, o.reconfigure(id, false)...)
 	case rejected > 0:

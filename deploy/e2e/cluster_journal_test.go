@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	codec "granary.dev/granary/internal/domain/event"
 	stored "granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/pgtest"
@@ -169,7 +170,7 @@ func readJournal(ctx context.Context, pool *pgxpool.Pool, b base) (*journal, err
 			if err := unseal.UnsealEvent(ctx, id, &row); err != nil {
 				return err
 			}
-			if e.event, err = kb.DecodeEvent(e.kind, row.Data); err != nil {
+			if e.event, err = codec.Decode(e.kind, row.Data); err != nil {
 				return err
 			}
 			j.events = append(j.events, e)

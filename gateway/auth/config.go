@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // MaxLeeway is the most that may be allowed for clocks that differ.
@@ -132,7 +132,7 @@ func (c *IssuerConfig) checkSource() error {
 
 func (c *IssuerConfig) checkMeaning() error {
 	for name, role := range c.Roles {
-		if ok := kb.ValidRole(kb.Role(role)); c.Operator && role != gateway.RoleOperator || !c.Operator && !ok {
+		if ok := tenant.ValidRole(tenant.Role(role)); c.Operator && role != gateway.RoleOperator || !c.Operator && !ok {
 			return fmt.Errorf("roles: cannot map %q to %q", name, role)
 		}
 	}

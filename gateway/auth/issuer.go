@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 const (
@@ -206,7 +206,7 @@ func (i *issuer) roles(claims map[string]any) ([]string, error) {
 		if i.Roles != nil {
 			r = i.Roles[r]
 		}
-		valid := i.Operator && r == gateway.RoleOperator || !i.Operator && kb.ValidRole(kb.Role(r))
+		valid := i.Operator && r == gateway.RoleOperator || !i.Operator && tenant.ValidRole(tenant.Role(r))
 		if valid && !slices.Contains(out, r) {
 			out = append(out, r)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/searchtest"
@@ -106,7 +107,7 @@ func TestARestrictedViewRanksLikeAnIndexOfTheVisibleDocuments_M1(t *testing.T) {
 		for i := range 30 {
 			q := c.query(search.Mode(1 + i%3))
 			q.Text += " " + c.Text(i) // frequent words, whose lists are cached
-			synonyms, _ := kb.ParseSynonyms(strings.Fields(q.Text)[1] + ", " + strings.Trim(c.Text(1), ". "))
+			synonyms, _ := settings.ParseSynonyms(strings.Fields(q.Text)[1] + ", " + strings.Trim(c.Text(1), ". "))
 			q.Synonyms = search.NewSynonyms(synonyms)
 			if got, want := rankingOf(t, whole.View().Restrict(cache, r), q), rankingOf(t, alone, q); !slices.Equal(got, want) {
 				t.Fatalf("%d rules passed, query %d:\ngot  %v\nwant %v", passes, i, got, want)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
@@ -89,7 +89,7 @@ func TestPartsOfCompoundsMatch_K3(t *testing.T) {
 }
 
 func TestSynonymsScoreAsOneTerm_K3(t *testing.T) {
-	rules, err := kb.ParseSynonyms("pto, paid time off; k8s => kubernetes; laptop, notebook, portable; IT, helpdesk; 粮仓, granary; sign in, logon")
+	rules, err := settings.ParseSynonyms("pto, paid time off; k8s => kubernetes; laptop, notebook, portable; IT, helpdesk; 粮仓, granary; sign in, logon")
 	if err != nil {
 		t.Fatal(err)
 	}

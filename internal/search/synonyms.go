@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Synonyms are the compiled rules of the setting retrieval.synonyms. They are immutable, and apply
@@ -24,7 +24,7 @@ type synonymSource struct {
 const maxSynonymsPerQuery = 128
 
 // NewSynonyms compiles rules. It returns nil if there are none.
-func NewSynonyms(rules []kb.SynonymRule) *Synonyms {
+func NewSynonyms(rules []settings.SynonymRule) *Synonyms {
 	if len(rules) == 0 {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 )
 
@@ -63,7 +64,7 @@ func TestCodesNumbersPhrasesAndKnownWordsAreNeverCorrected_K3(t *testing.T) {
 		}
 	}
 	q := words("clustar")
-	q.Synonyms = search.NewSynonyms([]kb.SynonymRule{{From: []string{"clustar"}, To: []string{"nothing"}}})
+	q.Synonyms = search.NewSynonyms([]settings.SynonymRule{{From: []string{"clustar"}, To: []string{"nothing"}}})
 	if got := correct(t, v, q); len(got.Corrections) > 0 {
 		t.Errorf("a word with synonyms: corrected %v", got.Corrections)
 	}
@@ -108,7 +109,7 @@ func FuzzCorrect(f *testing.F) {
 	v := spellingIndex(f)
 	f.Fuzz(func(t *testing.T, text, synonyms string) {
 		q := words(text)
-		rules, _ := kb.ParseSynonyms(synonyms)
+		rules, _ := settings.ParseSynonyms(synonyms)
 		q.Synonyms = search.NewSynonyms(rules)
 		c := correct(t, v, q)
 		for _, w := range c.Corrections {

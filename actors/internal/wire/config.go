@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -33,11 +34,11 @@ func enumProto[F ~uint8, T ~int32](p *F) *T {
 }
 
 // ChunkingOf converts chunking settings. Sizes that are given only in tokens are converted to words.
-func ChunkingOf(c *granaryv1.ChunkingConfig) kb.ChunkingConfig {
+func ChunkingOf(c *granaryv1.ChunkingConfig) settings.ChunkingConfig {
 	if c == nil {
-		return kb.ChunkingConfig{}
+		return settings.ChunkingConfig{}
 	}
-	out := kb.ChunkingConfig{TargetWords: ConvertInt[int32, int](c.TargetWords), MaxWords: ConvertInt[int32, int](c.MaxWords),
+	out := settings.ChunkingConfig{TargetWords: ConvertInt[int32, int](c.TargetWords), MaxWords: ConvertInt[int32, int](c.MaxWords),
 		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences)}
 	if size := wordsOf(c.GetMaxTokens()); size > 0 && out.MaxWords == nil {
 		size = min(size, maxChunkWords)
@@ -64,23 +65,23 @@ const (
 func wordsOf(tokens int32) int { return int(tokens) * 3 / 4 }
 
 // RetrievalOf converts retrieval settings from their API form.
-func RetrievalOf(r *granaryv1.RetrievalConfig) kb.RetrievalConfig {
+func RetrievalOf(r *granaryv1.RetrievalConfig) settings.RetrievalConfig {
 	if r == nil {
-		return kb.RetrievalConfig{}
+		return settings.RetrievalConfig{}
 	}
-	return kb.RetrievalConfig{Mode: enum[granaryv1.SearchMode, kb.SearchMode](r.Mode), TopN: ConvertInt[int32, int](r.TopN),
-		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, kb.Fusion](r.Fusion), MinScore: r.MinScore,
+	return settings.RetrievalConfig{Mode: enum[granaryv1.SearchMode, settings.SearchMode](r.Mode), TopN: ConvertInt[int32, int](r.TopN),
+		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, settings.Fusion](r.Fusion), MinScore: r.MinScore,
 		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity, TypoTolerance: r.TypoTolerance, Synonyms: r.Synonyms,
 		MaxPerDocument: ConvertInt[int32, int](r.MaxPerDocument), RecencyWeight: r.RecencyWeight, RecencyHalfLifeDays: ConvertInt[int32, int](r.RecencyHalfLifeDays),
 		DateKey: r.DateKey, PreferLatest: r.PreferLatest}
 }
 
 // ConfigOf converts a configuration from its API form.
-func ConfigOf(c *granaryv1.Config) kb.Config {
+func ConfigOf(c *granaryv1.Config) settings.Config {
 	if c == nil {
-		return kb.Config{}
+		return settings.Config{}
 	}
-	out := kb.Config{Chunking: ChunkingOf(c.GetChunking()), Retrieval: RetrievalOf(c.GetRetrieval())}
+	out := settings.Config{Chunking: ChunkingOf(c.GetChunking()), Retrieval: RetrievalOf(c.GetRetrieval())}
 	if e := c.GetEmbedding(); e != nil {
 		out.Embedding.Model = e.Model
 	}
@@ -88,15 +89,15 @@ func ConfigOf(c *granaryv1.Config) kb.Config {
 }
 
 // ConfigProto converts a configuration into its API form.
-func ConfigProto(c kb.Config) *granaryv1.Config {
+func ConfigProto(c settings.Config) *granaryv1.Config {
 	return &granaryv1.Config{
 		Chunking: &granaryv1.ChunkingConfig{TargetWords: ConvertInt[int, int32](c.Chunking.TargetWords),
 			MaxWords: ConvertInt[int, int32](c.Chunking.MaxWords), OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
 			MaxTokens: ConvertInt[int, int32](c.Chunking.MaxTokens), OverlapTokens: ConvertInt[int, int32](c.Chunking.OverlapTokens)},
 		Embedding: &granaryv1.EmbeddingConfig{Model: c.Embedding.Model},
-		Retrieval: &granaryv1.RetrievalConfig{Mode: enumProto[kb.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
+		Retrieval: &granaryv1.RetrievalConfig{Mode: enumProto[settings.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
 			TopN: ConvertInt[int, int32](c.Retrieval.TopN), KeywordWeight: c.Retrieval.KeywordWeight,
-			Fusion: enumProto[kb.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
+			Fusion: enumProto[settings.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
 			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity,
 			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms,
 			MaxPerDocument: ConvertInt[int, int32](c.Retrieval.MaxPerDocument), RecencyWeight: c.Retrieval.RecencyWeight,
@@ -105,16 +106,16 @@ func ConfigProto(c kb.Config) *granaryv1.Config {
 }
 
 // EffectiveProto converts resolved settings, given the versions of the two layers they come from.
-func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
+func EffectiveProto(e settings.Effective, own, tenant int64) *granaryv1.EffectiveConfig {
 	out := &granaryv1.EffectiveConfig{ConfigVersion: own, TenantVersion: tenant,
 		Sources: make(map[string]granaryv1.ConfigLayer, len(e.Sources))}
 	for i, layer := range e.Sources {
-		out.Sources[kb.SettingPaths[i]] = granaryv1.ConfigLayer(layer)
+		out.Sources[settings.SettingPaths[i]] = granaryv1.ConfigLayer(layer)
 	}
-	out.Config = ConfigProto(kb.Config{
-		Chunking:  kb.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences},
-		Embedding: kb.EmbeddingConfig{Model: &e.Model},
-		Retrieval: kb.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
+	out.Config = ConfigProto(settings.Config{
+		Chunking:  settings.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences},
+		Embedding: settings.EmbeddingConfig{Model: &e.Model},
+		Retrieval: settings.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
 			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity,
 			TypoTolerance: &e.TypoTolerance, Synonyms: &e.Synonyms, MaxPerDocument: &e.MaxPerDocument, RecencyWeight: &e.RecencyWeight,
 			RecencyHalfLifeDays: &e.RecencyHalfLifeDays, DateKey: &e.DateKey, PreferLatest: &e.PreferLatest},
@@ -123,14 +124,14 @@ func EffectiveProto(e kb.Effective, own, tenant int64) *granaryv1.EffectiveConfi
 }
 
 // LimitsProto converts limits into their API form.
-func LimitsProto(l kb.Limits) *granaryv1.TenantLimits {
+func LimitsProto(l settings.Limits) *granaryv1.TenantLimits {
 	return &granaryv1.TenantLimits{ConcurrentProcessing: l.ConcurrentProcessing, DocumentsPerKnowledgeBase: l.DocumentsPerKB,
 		StorageBytes: l.StorageBytes, ApiCallsPerHour: l.APICallsPerHour, VectorOperationsPerMinute: l.VectorOperationsPerMinute, FileBytes: l.FileBytes}
 }
 
 // LimitsOf converts limits from their API form.
-func LimitsOf(l *granaryv1.TenantLimits) kb.Limits {
-	return kb.Limits{ConcurrentProcessing: l.GetConcurrentProcessing(), DocumentsPerKB: l.GetDocumentsPerKnowledgeBase(),
+func LimitsOf(l *granaryv1.TenantLimits) settings.Limits {
+	return settings.Limits{ConcurrentProcessing: l.GetConcurrentProcessing(), DocumentsPerKB: l.GetDocumentsPerKnowledgeBase(),
 		StorageBytes: l.GetStorageBytes(), APICallsPerHour: l.GetApiCallsPerHour(),
 		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(), FileBytes: l.GetFileBytes()}
 }

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -43,7 +44,7 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		out.Archive = DocumentName(kbID, archive)
 	}
 	if d.Chunking != nil {
-		out.Chunking = ConfigProto(kb.Config{Chunking: *d.Chunking}).GetChunking()
+		out.Chunking = ConfigProto(settings.Config{Chunking: *d.Chunking}).GetChunking()
 	}
 	if d.State == kb.StateReady {
 		out.EmbeddedChunkCount, out.Progress = out.ChunkCount, 1

@@ -6,11 +6,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // PermissionError rejects a caller that lacks a role.
-func PermissionError(need kb.Role) error {
+func PermissionError(need tenant.Role) error {
 	return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This operation requires the role %s.", need).With("required_role", string(need))
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -119,7 +120,7 @@ func (l *latencyRun) findAll(ctx context.Context, r *rig, docs int) {
 }
 
 func (l *latencyRun) find(ctx context.Context, r *rig, e journal.Event) {
-	ev, err := kb.DecodeEvent(e.Type, e.Data)
+	ev, err := event.Decode(e.Type, e.Data)
 	if err != nil {
 		l.fail(err)
 		return

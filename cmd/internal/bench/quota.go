@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/ratelimit"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 type quotaFlags struct {
@@ -56,7 +56,7 @@ func (f quotaFlags) cost(ctx context.Context, names []string) error {
 	h := ratelimit.New("n1", plenty{})
 	defer h.Close(ctx)
 	for _, t := range names {
-		if _, err := h.Take(ctx, t, kb.MeterCalls); err != nil {
+		if _, err := h.Take(ctx, t, tenant.MeterCalls); err != nil {
 			return err
 		}
 	}
@@ -70,7 +70,7 @@ func (f quotaFlags) cost(ctx context.Context, names []string) error {
 		callers := make([]*ratelimit.Account, len(order))
 		for i := range order {
 			order[i] = names[rand.IntN(min(active, len(names)))]
-			callers[i] = h.Account(order[i], kb.MeterCalls)
+			callers[i] = h.Account(order[i], tenant.MeterCalls)
 		}
 		var kept, named, theirs, objects []int64
 		for range f.rounds {
@@ -80,7 +80,7 @@ func (f quotaFlags) cost(ctx context.Context, names []string) error {
 				return err
 			}
 			objects = append(objects, int64(mallocs()-start))
-			n, err := timeChecks(f.checks, order, func(t string) error { _, err := h.Take(ctx, t, kb.MeterCalls); return err })
+			n, err := timeChecks(f.checks, order, func(t string) error { _, err := h.Take(ctx, t, tenant.MeterCalls); return err })
 			if err != nil {
 				return err
 			}
@@ -127,7 +127,7 @@ func (f quotaFlags) exact(ctx context.Context, names []string) error {
 					h = ratelimit.New(fmt.Sprint("n", n, "#", boots.Add(1)), owner)
 				}
 				t := rand.IntN(len(names))
-				if _, err := h.Take(ctx, names[t], kb.MeterCalls); err == nil {
+				if _, err := h.Take(ctx, names[t], tenant.MeterCalls); err == nil {
 					admitted[t].Add(1)
 				}
 			}
@@ -152,8 +152,8 @@ func (f quotaFlags) exact(ctx context.Context, names []string) error {
 type plenty struct{}
 
 // Lease implements ratelimit.Lessor.
-func (plenty) Lease(_ context.Context, _ string, _ kb.Meter, _ string, q kb.TokenRequest) (kb.TokenLease, string, error) {
-	return kb.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
+func (plenty) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
+	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
 }
 
 // ledger is the owner of all tenants: the grains' rules, without grains.
@@ -161,26 +161,26 @@ type ledger struct {
 	base  int64
 	mu    sync.Mutex
 	boot  int
-	rates map[string]*kb.Rate
-	kept  map[string]kb.RateRecord // what would be durable
+	rates map[string]*tenant.Rate
+	kept  map[string]tenant.RateRecord // what would be durable
 }
 
 func newLedger(base int64) *ledger {
-	return &ledger{base: base, rates: make(map[string]*kb.Rate), kept: make(map[string]kb.RateRecord)}
+	return &ledger{base: base, rates: make(map[string]*tenant.Rate), kept: make(map[string]tenant.RateRecord)}
 }
 
 // Lease implements ratelimit.Lessor.
-func (l *ledger) Lease(_ context.Context, tenant string, m kb.Meter, lessor string, q kb.TokenRequest) (kb.TokenLease, string, error) {
+func (l *ledger) Lease(_ context.Context, tenantID string, m tenant.Meter, lessor string, q tenant.TokenRequest) (tenant.TokenLease, string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := l.rates[tenant]
+	r := l.rates[tenantID]
 	if r == nil {
-		var rec *kb.RateRecord
-		if kept, ok := l.kept[tenant]; ok {
+		var rec *tenant.RateRecord
+		if kept, ok := l.kept[tenantID]; ok {
 			rec = &kept
 		}
-		r = kb.NewRate(m, rec)
-		l.rates[tenant] = r
+		r = tenant.NewRate(m, rec)
+		l.rates[tenantID] = r
 	}
 	me, now := fmt.Sprint(l.boot), time.Now()
 	r.Roll(now, l.base)
@@ -190,7 +190,7 @@ func (l *ledger) Lease(_ context.Context, tenant string, m kb.Meter, lessor stri
 		if rec == nil {
 			return a, me, nil
 		}
-		l.kept[tenant] = *rec
+		l.kept[tenantID] = *rec
 		r.Committed(*rec)
 	}
 }
@@ -200,7 +200,7 @@ func (l *ledger) crash() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.boot++
-	l.rates = make(map[string]*kb.Rate)
+	l.rates = make(map[string]*tenant.Rate)
 	return int64(len(l.kept))
 }
 

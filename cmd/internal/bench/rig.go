@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -100,7 +100,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 		slots = sched.NewScheduler(0)
 	}
 	r.grains = actors.New(actors.Config{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, TTLStore: r.store, Asker: ask,
-		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: slots, Logger: logger, Tier: kb.TierEnterprise})
+		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: slots, Logger: logger, Tier: settings.TierEnterprise})
 	trim := c.trimAfter
 	if trim == 0 {
 		trim = never

@@ -9,8 +9,10 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 )
@@ -35,7 +37,7 @@ func seed(ctx context.Context, store *watchedStore, tenants int) error {
 		uid := uuid.NewString()
 		now := time.Now().UTC()
 		err := seedJournal(ctx, store, journal.Identity{Kind: grain.KindTenant, Tenant: tenantName(n), ID: tenantName(n)},
-			&kb.KBRegistered{ID: seededKB, UID: uid, Created: now})
+			&tenant.KBRegistered{ID: seededKB, UID: uid, Created: now})
 		if err != nil {
 			return err
 		}
@@ -70,7 +72,7 @@ func seedJournal(ctx context.Context, store *watchedStore, id journal.Identity, 
 	b := journal.Batch{Head: head}
 	var hash []byte
 	for i, e := range events {
-		typ, data, err := kb.EncodeEvent(e)
+		typ, data, err := event.Encode(e)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -179,7 +180,7 @@ type storedKB struct {
 }
 
 func (j *storedKB) append(ctx context.Context, claim []string, e kb.Event) error {
-	typ, data, err := kb.EncodeEvent(e)
+	typ, data, err := event.Encode(e)
 	if err != nil {
 		return err
 	}

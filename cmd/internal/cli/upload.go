@@ -15,12 +15,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/internal/domain/kb"
+	limits "granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 const (
 	// maxUpload is the most bytes the API takes for one document of any tenant.
-	maxUpload = kb.MaxFileBytes
+	maxUpload = limits.MaxFileBytes
 	// uploadPart is one message of a streamed upload, the most the API takes.
 	uploadPart = 1 << 20
 	// slowestUpload, in bytes a second, is what the time limit of an upload allows for.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -43,7 +43,7 @@ func (f *webhookFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.events, "event", nil, "subscribe to this event type only, such as document.ready (repeatable)")
 	cmd.Flags().StringSliceVar(&f.kbs, "kb", nil, "subscribe to this knowledge base only (repeatable)")
 	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable deliveries; --disabled=false enables them for new events")
-	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(kb.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
 }
 
 func (f *webhookFlags) webhook() *granaryv1.Webhook {
@@ -180,7 +180,7 @@ func (a *app) webhookTest() *cobra.Command {
 		Args:    exactArgs("WEBHOOK"),
 	}
 	event := cmd.Flags().String("event", "", "event type (default: the first type that the webhook subscribes to)")
-	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(kb.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		res, err := call(ctx, s, s.hooks.TestWebhook, &granaryv1.TestWebhookRequest{Name: args[0], EventType: *event})
 		return out.show(res, err, func() error {

@@ -25,7 +25,7 @@ type Calls struct {
 
 	methods sync.Map // of names to *method: those this server has
 	reasons words
-	listed  map[string]*tenant
+	listed  map[string]*tenantCounters
 }
 
 // method keeps at hand what nearly every call needs.
@@ -34,8 +34,8 @@ type method struct {
 	seconds prometheus.Observer // nil: streams
 }
 
-// tenant are the series of a listed tenant.
-type tenant struct{ ok, refused, failed prometheus.Counter }
+// tenantCounters are the series of a listed tenant.
+type tenantCounters struct{ ok, refused, failed prometheus.Counter }
 
 func newCalls(tenants []string) *Calls {
 	c := &Calls{
@@ -50,7 +50,7 @@ func newCalls(tenants []string) *Calls {
 		tenants: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_tenant_requests_total",
 			Help: "API requests of the tenants in metrics.tenants: ok, refused (client errors and rate limits), failed (server errors)."},
 			[]string{"tenant", "outcome"}),
-		reasons: words{most: mostReasons}, listed: make(map[string]*tenant),
+		reasons: words{most: mostReasons}, listed: make(map[string]*tenantCounters),
 	}
 	for _, cause := range []string{gateway.CauseMissing, gateway.CauseMalformed, gateway.CauseSignature, gateway.CauseIssuer, gateway.CauseAudience,
 		gateway.CauseTime, gateway.CauseClaims, gateway.CauseKey, gateway.CauseTenant, gateway.CauseOther} {
@@ -58,7 +58,7 @@ func newCalls(tenants []string) *Calls {
 	}
 	for _, id := range tenants {
 		of := func(outcome string) prometheus.Counter { return c.tenants.WithLabelValues(id, outcome) }
-		c.listed[id] = &tenant{of("ok"), of("refused"), of("failed")}
+		c.listed[id] = &tenantCounters{of("ok"), of("refused"), of("failed")}
 	}
 	return c
 }
@@ -110,7 +110,7 @@ func observe(o prometheus.Observer, took time.Duration, trace string) {
 // CredentialRefused implements [gateway.Observer].
 func (c *Calls) CredentialRefused(cause string) { c.refused.WithLabelValues(cause).Inc() }
 
-func (t *tenant) count(code string) {
+func (t *tenantCounters) count(code string) {
 	switch code {
 	case "ok", "not_modified":
 		t.ok.Inc()

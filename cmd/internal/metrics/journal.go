@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // Appends counts how commits of journals end.
@@ -73,7 +73,7 @@ type Leases struct{ requests *prometheus.CounterVec }
 func newLeases() *Leases {
 	l := &Leases{prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_token_lease_requests_total",
 		Help: "Requests for rate limit tokens by meter (calls, vector-operations, credential) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
-	for _, m := range []kb.Meter{kb.MeterCalls, kb.MeterVectors} {
+	for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
 		for _, o := range []string{"granted", "refused", "returned", "failed"} {
 			l.requests.WithLabelValues(string(m), o)
 		}
@@ -82,7 +82,7 @@ func newLeases() *Leases {
 }
 
 // Ended counts a request and its answer.
-func (l *Leases) Ended(m kb.Meter, q kb.TokenRequest, a kb.TokenLease, err error) {
+func (l *Leases) Ended(m tenant.Meter, q tenant.TokenRequest, a tenant.TokenLease, err error) {
 	outcome := "granted"
 	switch {
 	case err != nil:

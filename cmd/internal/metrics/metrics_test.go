@@ -25,6 +25,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/journal/trail"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/redis"
@@ -211,17 +212,17 @@ func TestF1_EndsOfAppendsAndLeasesAreTold(t *testing.T) {
 		}
 	}
 	for want, c := range map[string]struct {
-		q   kb.TokenRequest
-		a   kb.TokenLease
+		q   tenant.TokenRequest
+		a   tenant.TokenLease
 		err error
 	}{
-		"granted":  {kb.TokenRequest{Want: 5, Held: 3, Window: 1}, kb.TokenLease{Held: 8, Window: 1}, nil},
-		"refused":  {kb.TokenRequest{Want: 5, Held: 3, Window: 1}, kb.TokenLease{Held: 3, Window: 1}, nil},
-		"returned": {kb.TokenRequest{Held: 1, Window: 1}, kb.TokenLease{Held: 1, Window: 1}, nil},
-		"failed":   {kb.TokenRequest{Want: 5}, kb.TokenLease{}, errors.New("away")},
+		"granted":  {tenant.TokenRequest{Want: 5, Held: 3, Window: 1}, tenant.TokenLease{Held: 8, Window: 1}, nil},
+		"refused":  {tenant.TokenRequest{Want: 5, Held: 3, Window: 1}, tenant.TokenLease{Held: 3, Window: 1}, nil},
+		"returned": {tenant.TokenRequest{Held: 1, Window: 1}, tenant.TokenLease{Held: 1, Window: 1}, nil},
+		"failed":   {tenant.TokenRequest{Want: 5}, tenant.TokenLease{}, errors.New("away")},
 	} {
-		r.Leases.Ended(kb.MeterCalls, c.q, c.a, c.err)
-		if n := testutil.ToFloat64(r.Leases.requests.WithLabelValues(string(kb.MeterCalls), want)); n != 1 {
+		r.Leases.Ended(tenant.MeterCalls, c.q, c.a, c.err)
+		if n := testutil.ToFloat64(r.Leases.requests.WithLabelValues(string(tenant.MeterCalls), want)); n != 1 {
 			t.Errorf("%s is %v", want, n)
 		}
 	}

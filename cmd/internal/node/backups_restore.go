@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
@@ -40,7 +41,7 @@ func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.Restore
 	}
 	defer func() { _ = staged.Close() }() // it is discarded
 	cfg := restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: spec.GetSourceTenant(), Models: models,
-		DefaultTier: kb.Tier(n.cfg.Tier), AcceptsKey: func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) }}
+		DefaultTier: settings.Tier(n.cfg.Tier), AcceptsKey: func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) }}
 	var result *v1.RestoreBackupResponse
 	if source := spec.GetSourceKnowledgeBase(); source != "" {
 		result, err = restore.KnowledgeBase(ctx, cfg, source, cmp.Or(spec.GetKnowledgeBase(), source))

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -68,7 +69,7 @@ func withoutRestarts(t *testing.T, c *nodetest.Cluster) {
 		if err := unseal.UnsealEvent(t.Context(), id, &e); err != nil {
 			return err
 		}
-		ev, err := kb.DecodeEvent(e.Type, e.Data)
+		ev, err := event.Decode(e.Type, e.Data)
 		if err != nil {
 			return err
 		}

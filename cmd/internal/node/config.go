@@ -22,7 +22,7 @@ import (
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/origin"
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/ocr"
@@ -270,9 +270,9 @@ func (c Config) Complete() (Completed, error) {
 	setDefault(&out.Qdrant.Quantization, string(qdrant.QuantizationNone))
 	setDefault(&out.Qdrant.CollectionPrefix, qdrant.DefaultPrefix)
 	if c.Tier == "" {
-		out.Tier = string(kb.TierStarter)
+		out.Tier = string(settings.TierStarter)
 		if c.Dev {
-			out.Tier = string(kb.TierEnterprise)
+			out.Tier = string(settings.TierEnterprise)
 		}
 	}
 	if out.Store == "" {
@@ -324,7 +324,7 @@ func configErrorf(format string, args ...any) error {
 
 func (c *Completed) checkBasics() error {
 	var errs []error
-	if _, ok := kb.LimitsOf(kb.Tier(c.Tier)); !ok {
+	if _, ok := settings.LimitsOf(settings.Tier(c.Tier)); !ok {
 		errs = append(errs, configErrorf("tier: %q must be starter, professional, enterprise or unlimited", c.Tier))
 	}
 	for _, pattern := range c.AllowedOrigins {

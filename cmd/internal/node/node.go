@@ -39,6 +39,8 @@ import (
 	"granary.dev/granary/internal/connector/registry"
 	"granary.dev/granary/internal/domain/journal/trail"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/fetch"
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -183,7 +185,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	own := &ownership{}
 	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
 	deps := actors.Config{Node: n.cfg.Node, Store: n.store, Blobs: n.store, Chunks: n.store, Counters: n.store, Directory: n.store, TTLStore: n.store, Files: n.store, Shredder: n.sealed, ReceiptKey: n.receipts, Receipts: n.store, Asker: n.asker,
-		Parser: parse, NewScratch: parse.newScratch, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: kb.Tier(n.cfg.Tier), Full: n.full, OnStep: n.metrics.Steps.Took, OnInitialLoad: n.metrics.Steps.Filled, OnSearch: n.searched, Usage: n.store}
+		Parser: parse, NewScratch: parse.newScratch, Fetcher: fetcher{fetch}, Sites: site.New(fetch), Embedder: embedder, LegacyEmbedder: former, Reranker: reranker, Cache: n.cache, Slots: sched.NewScheduler(0), Meters: n.meters, Logger: n.log, Tier: settings.Tier(n.cfg.Tier), Full: n.full, OnStep: n.metrics.Steps.Took, OnInitialLoad: n.metrics.Steps.Filled, OnSearch: n.searched, Usage: n.store}
 	if err := n.openWebhookSender(ctx); err != nil {
 		return err
 	}
@@ -284,7 +286,7 @@ func (n *Node) startMeters() {
 type meters struct{ holder *ratelimit.Holder }
 
 // Account implements gateway.Meters.
-func (m meters) Account(tenant string, k kb.Meter) gateway.Account {
+func (m meters) Account(tenant string, k tenant.Meter) gateway.Account {
 	return m.holder.Account(tenant, k)
 }
 

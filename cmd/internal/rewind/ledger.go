@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -65,7 +66,7 @@ func (l *Ledger) Appended(id journal.Identity, events []journal.Event) {
 	var changes []change
 	if id.Kind == grain.KindTenant {
 		for _, e := range events {
-			if event, err := kb.DecodeEvent(e.Type, e.Data); err == nil && subjectOf(event) != "" {
+			if event, err := event.Decode(e.Type, e.Data); err == nil && subjectOf(event) != "" {
 				changes = append(changes, change{beat, id.Tenant, e.Seq, event})
 			}
 		}

@@ -11,8 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -61,8 +63,8 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	now, ledger := time.Unix(1000, 0), NewLedger(func() int64 { return beat })
 	primary, db := make(map[journal.Identity][]journal.Event), &standby{journals: make(map[journal.Identity][]journal.Event)}
 	commit := func(id journal.Identity, events ...kb.Event) {
-		for _, event := range events {
-			kind, data, err := kb.EncodeEvent(event)
+		for _, ev := range events {
+			kind, data, err := event.Encode(ev)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -72,23 +74,23 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 			ledger.Appended(id, []journal.Event{e})
 		}
 	}
-	tenant := func(name string) journal.Identity {
+	tenantGrain := func(name string) journal.Identity {
 		return journal.Identity{Kind: grain.KindTenant, Tenant: name, ID: name}
 	}
-	role := func(subject string, r kb.Role) kb.Binding {
-		return kb.Binding{Subject: subject, Grant: kb.Grant{Role: r}}
+	role := func(subject string, r tenant.Role) tenant.Binding {
+		return tenant.Binding{Subject: subject, Grant: tenant.Grant{Role: r}}
 	}
-	acme, handbook := tenant("acme"), journal.Identity{Kind: grain.KindKB, Tenant: "acme", ID: "handbook"}
+	acme, handbook := tenantGrain("acme"), journal.Identity{Kind: grain.KindKB, Tenant: "acme", ID: "handbook"}
 
-	commit(acme, &kb.KeyRevoked{ID: "early"})
+	commit(acme, &tenant.KeyRevoked{ID: "early"})
 	ledger.Shipped(make([]journal.Access, 5))
 	beat = 1 // the last one that survives
-	commit(acme, &kb.KeyRevoked{ID: "replicated"})
+	commit(acme, &tenant.KeyRevoked{ID: "replicated"})
 	commit(handbook, &kb.DocumentDeleted{ID: "a"})
 	db.journals[acme], db.journals[handbook] = slices.Clone(primary[acme]), slices.Clone(primary[handbook])
-	commit(tenant("birch"), &kb.TenantDeleteRequested{})
-	commit(acme, &kb.KeyRevoked{ID: "lost"}, &kb.TenantSuspended{}, &kb.TenantResumed{}, &kb.RoleUnbound{Binding: role("removed", kb.RoleEditor)},
-		&kb.RoleBound{Binding: role("promoted", kb.RoleAdmin)}, &kb.RoleBound{Binding: role("demoted", kb.RoleViewer)})
+	commit(tenantGrain("birch"), &tenant.DeleteRequested{})
+	commit(acme, &tenant.KeyRevoked{ID: "lost"}, &tenant.Suspended{}, &tenant.Resumed{}, &tenant.RoleUnbound{Binding: role("removed", tenant.RoleEditor)},
+		&tenant.RoleBound{Binding: role("promoted", tenant.RoleAdmin)}, &tenant.RoleBound{Binding: role("demoted", tenant.RoleViewer)})
 	commit(handbook, &kb.DocumentDeleted{ID: "b"}, &kb.DocumentDeleted{ID: "c"})
 	ledger.Shipped(make([]journal.Access, 3))
 	for range 3 { // another node has written since the failover

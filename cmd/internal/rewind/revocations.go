@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -16,21 +17,21 @@ import (
 // an earlier one. The result is empty for other events.
 func subjectOf(event kb.Event) string {
 	switch e := event.(type) {
-	case *kb.KeyRevoked:
+	case *tenant.KeyRevoked:
 		return "API key " + e.ID
-	case *kb.RoleBound:
+	case *tenant.RoleBound:
 		return bindingSubject(e.Binding)
-	case *kb.RoleUnbound:
+	case *tenant.RoleUnbound:
 		return bindingSubject(e.Binding)
-	case *kb.TenantSuspended, *kb.TenantResumed:
+	case *tenant.Suspended, *tenant.Resumed:
 		return "suspension"
-	case *kb.TenantDeleteRequested, *kb.TenantUndeleted:
+	case *tenant.DeleteRequested, *tenant.Undeleted:
 		return "deletion"
 	}
 	return ""
 }
 
-func bindingSubject(b kb.Binding) string {
+func bindingSubject(b tenant.Binding) string {
 	return fmt.Sprintf("role of %q in workspace %q, knowledge base %q", b.Subject, b.Grant.Workspace, b.Grant.KnowledgeBase)
 }
 
@@ -44,21 +45,21 @@ var errRefused = errors.New("refused")
 func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 	call := &nodev1.TenantCall{}
 	switch e := c.event.(type) {
-	case *kb.KeyRevoked:
+	case *tenant.KeyRevoked:
 		call.Operation = &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID}}
-	case *kb.RoleUnbound:
+	case *tenant.RoleUnbound:
 		call.Operation = &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{Subject: e.Binding.Subject,
 			Workspace: e.Binding.Grant.Workspace, KnowledgeBase: e.Binding.Grant.KnowledgeBase}}
-	case *kb.RoleBound:
+	case *tenant.RoleBound:
 		if lowers, err := r.lowersRole(ctx, c.tenant, e.Binding); !lowers {
 			return false, err
 		}
 		g := e.Binding.Grant
 		call.Operation = &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: e.Binding.Subject,
 			Grant: &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase}}}
-	case *kb.TenantSuspended:
+	case *tenant.Suspended:
 		return true, r.suspend(ctx, c.tenant, e.Reason)
-	case *kb.TenantDeleteRequested:
+	case *tenant.DeleteRequested:
 		return true, r.suspend(ctx, c.tenant, lostDeletion)
 	default:
 		return false, nil
@@ -68,12 +69,12 @@ func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 }
 
 // lowersRole reports whether b replaces a higher role.
-func (r *Recovery) lowersRole(ctx context.Context, tenant string, b kb.Binding) (bool, error) {
-	reply, err := r.ask(ctx, tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{
+func (r *Recovery) lowersRole(ctx context.Context, tenantID string, b tenant.Binding) (bool, error) {
+	reply, err := r.ask(ctx, tenantID, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{
 		ListRoles: &granaryv1.ListRoleBindingsRequest{Subject: b.Subject, PageSize: 1000}}})
 	return slices.ContainsFunc(reply.GetRoles().GetBindings(), func(now *granaryv1.RoleBinding) bool {
 		g := now.GetGrant()
-		return g.GetWorkspace() == b.Grant.Workspace && g.GetKnowledgeBase() == b.Grant.KnowledgeBase && !b.Grant.Role.Covers(kb.Role(g.GetRole()))
+		return g.GetWorkspace() == b.Grant.Workspace && g.GetKnowledgeBase() == b.Grant.KnowledgeBase && !b.Grant.Role.Covers(tenant.Role(g.GetRole()))
 	}), err
 }
 

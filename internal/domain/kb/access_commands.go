@@ -40,9 +40,9 @@ func (k *KB) SetAccessRule(rule *AccessRule) ([]Event, error) {
 	named := k.Policy().named
 	switch old := named[rule.ID]; {
 	case rule.IsInline():
-		return nil, invalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
+		return nil, InvalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
 	case rule.isReference():
-		return nil, invalidField("rule.allow", "must have at least one list")
+		return nil, InvalidField("rule.allow", "must have at least one list")
 	case old == nil && len(named) >= MaxNamedRules:
 		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base can have at most %d named access rules; inline rules have no such limit", MaxNamedRules)
 	case old != nil && old.derivedID() == rule.derivedID():
@@ -73,7 +73,7 @@ func (k *KB) resolveAccess(rule *AccessRule) (*AccessRule, error) {
 	case rule.isReference():
 		lists, err = k.AccessRule(rule.ID)
 	case !rule.IsInline():
-		return nil, invalidField("access", "must have either the id of a named rule or lists, not both")
+		return nil, InvalidField("access", "must have either the id of a named rule or lists, not both")
 	}
 	if err := k.checkNoLockout(lists); err != nil { // first, so that a restricted caller cannot probe for rules
 		return nil, err
@@ -99,7 +99,7 @@ func AllDocumentsError(why string) *Error {
 }
 
 func fileAccessError() error {
-	return invalidField("access", "cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
+	return InvalidField("access", "cannot apply to a document that is created from a file, because all viewers of the tenant can download the file; "+
 		"upload the content as a document instead")
 }
 

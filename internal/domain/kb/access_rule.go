@@ -43,13 +43,13 @@ type AccessRule struct {
 // a reference. field is the rule's path in the request.
 func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRule, error) {
 	if id != "" && !ValidDocumentID(id) {
-		return nil, invalidField(field+".id", "is not a valid rule id")
+		return nil, InvalidField(field+".id", "is not a valid rule id")
 	}
 	if id != "" && len(allow)+len(deny) == 0 {
 		return &AccessRule{ID: id}, nil
 	}
 	if len(allow) == 0 || len(allow) > MaxAllowLists {
-		return nil, invalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q", MaxAllowLists, Everyone))
+		return nil, InvalidField(field+".allow", fmt.Sprintf("must have 1 to %d lists; to deny only, allow %q", MaxAllowLists, Everyone))
 	}
 	r := &AccessRule{ID: id, Deny: sortedSet(deny)}
 	for _, list := range allow {
@@ -67,10 +67,10 @@ func NewAccessRule(field, id string, allow [][]string, deny []string) (*AccessRu
 func (r *AccessRule) validate(field string) error {
 	all := append(slices.Concat(r.Allow...), r.Deny...)
 	if len(all) > MaxRulePrincipals || r.Size() > MaxRuleBytes {
-		return invalidField(field, fmt.Sprintf("has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
+		return InvalidField(field, fmt.Sprintf("has %d principals of %d bytes, but a rule holds at most %d principals and %d bytes; use groups",
 			len(all), r.Size(), MaxRulePrincipals, MaxRuleBytes))
 	}
-	return checkPrincipals(field, slices.DeleteFunc(all, func(p string) bool { return p == Everyone }))
+	return CheckPrincipals(field, slices.DeleteFunc(all, func(p string) bool { return p == Everyone }))
 }
 
 // Size returns the total length of the rule's principals. It accepts nil.
@@ -119,11 +119,12 @@ func ValidPrincipalID(id string) bool {
 	return id != "" && len(id) <= maxPrincipalID && utf8.ValidString(id) && !strings.ContainsFunc(id, unicode.IsControl)
 }
 
-func checkPrincipals(field string, principals []string) error {
+// CheckPrincipals refuses a field with an entry that names no user, group or key.
+func CheckPrincipals(field string, principals []string) error {
 	for _, p := range principals {
 		kind, id, _ := strings.Cut(p, ":")
 		if kind += ":"; kind != UserPrefix && kind != GroupPrefix && kind != KeyPrefix || !ValidPrincipalID(id) {
-			return invalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
+			return InvalidField(field, fmt.Sprintf("contains %.80q, which is not user:ID, group:ID or key:ID with an id of 1 to %d bytes", p, maxPrincipalID))
 		}
 	}
 	return nil

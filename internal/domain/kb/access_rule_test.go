@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 func mustRule(t *testing.T, id string, deny []string, allow ...[]string) *AccessRule {
@@ -83,7 +85,7 @@ func (f ruleFixture) apply(events []Event, err error) {
 }
 
 func ruleRequest(id string, rule *AccessRule) AddRequest {
-	return AddRequest{ID: id, Access: rule, Source: Source{Blob: id, SHA256: id}, Limits: Limits{DocumentsPerKB: Unlimited, StorageBytes: Unlimited}, Format: FormatNewest}
+	return AddRequest{ID: id, Access: rule, Source: Source{Blob: id, SHA256: id}, Limits: settings.Limits{DocumentsPerKB: settings.Unlimited, StorageBytes: settings.Unlimited}, Format: FormatNewest}
 }
 
 func (f ruleFixture) add(id string, rule *AccessRule) {
@@ -172,38 +174,9 @@ func TestRulesAreRefusedWhereTheyCannotBeEnforced_M1(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range []Event{a.Events[0], &DocumentAccessChanged{ID: "a"}, &AccessRuleSet{Rule: rule}, &GroupChanged{ID: "ops"},
-		&RoleBound{Binding{Subject: "group:ops", Group: true}}, &RoleBound{Binding{Grant: Grant{AllDocuments: true}}}} {
+	for _, e := range []Event{a.Events[0], &DocumentAccessChanged{ID: "a"}, &AccessRuleSet{Rule: rule}} {
 		if err := Fit(FormatSecond, []Event{e}); !Is(err, ReasonUpgradeUnfinished) {
 			t.Errorf("%s in the previous format: %v", e.Type(), err)
-		}
-	}
-}
-
-func TestGroupsNestAndSurviveASnapshot_M1(t *testing.T) {
-	tenant := NewTenant("acme", TierStarter)
-	change := func(id, add, remove string, replace bool) {
-		t.Helper()
-		events, err := tenant.ChangeGroup(id, strings.Fields(add), strings.Fields(remove), replace)
-		if err != nil || tenant.Apply(tenant.Revision()+1, events[0]) != nil {
-			t.Fatal(err)
-		}
-	}
-	change("ops", "user:ada user:bob group:staff", "", false)
-	change("staff", "group:ops user:eve", "", false)
-	change("board", "user:ada user:eve", "", false)
-	change("board", "user:bob", "", true)
-	change("ops", "", "user:bob user:nobody", false)
-	data, _ := tenant.Freeze()()
-	restored, err := RestoreTenant("acme", TierStarter, data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, state := range []*Tenant{tenant, restored} {
-		ada, _ := state.Expand([]string{"user:ada"})
-		bob, _ := state.Expand([]string{"user:bob"})
-		if got := fmt.Sprint(ada.Principals, bob.Principals, state.groups.memberships); got != "[group:ops group:staff user:ada] [group:board user:bob] 5" {
-			t.Error(got)
 		}
 	}
 }

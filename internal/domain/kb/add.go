@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // AddRequest is the input of [KB.Add].
@@ -19,8 +21,8 @@ type AddRequest struct {
 	Types       ValueTypes
 	Source      Source
 	OnDuplicate OnDuplicate
-	Chunking    *ChunkingConfig
-	Limits      Limits
+	Chunking    *settings.ChunkingConfig
+	Limits      settings.Limits
 	ExpireAt    time.Time     // absolute expiry; zero means none
 	TTL         time.Duration // expiry relative to Now; 0 means none
 	Date        time.Time     // the document's own date; zero means none
@@ -234,11 +236,11 @@ func (r *AddRequest) check() error {
 func (r *AddRequest) checkExpiry() error {
 	switch {
 	case r.TTL != 0 && (r.TTL < MinRetention || r.TTL > MaxRetention):
-		return invalidField("spec.ttl", "must be between 1 second and 100 years")
+		return InvalidField("spec.ttl", "must be between 1 second and 100 years")
 	case r.TTL != 0:
 		r.ExpireAt = r.Now.Add(r.TTL)
 	case !r.ExpireAt.IsZero() && !r.ExpireAt.After(r.Now):
-		return invalidField("spec.expire_time", "must be in the future")
+		return InvalidField("spec.expire_time", "must be in the future")
 	}
 	return nil
 }
@@ -317,4 +319,17 @@ func (k *KB) nextVersion(r AddRequest, d *Document) (Addition, error) {
 func (d *Document) keepsExpiry(r AddRequest) bool {
 	return r.OnDuplicate != DuplicateNewVersion &&
 		(r.Source.SHA256 != "" && r.Source.SHA256 == d.Source.SHA256 || r.Source.URL != "" && r.Source.URL == d.Source.URL)
+}
+
+// checkFileSource prevents replacing the content of a document created from a file. Such a
+// document is deleted with the file, which requires that it keeps the file's bytes.
+func (d *Document) checkFileSource(r *AddRequest) error {
+	switch {
+	case d.Source.File == "" || r.Source.File != "":
+		return nil
+	case r.Source.SHA256 == "" || r.Source.SHA256 != d.Source.SHA256:
+		return stateError(d, "was created from a file, so its content cannot be replaced; delete it first")
+	}
+	r.Source = d.Source
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // frozen is the state as a snapshot has it.
@@ -49,7 +50,7 @@ func library(t *testing.T, documents int) *kb.KB {
 }
 
 func request(id, text string) kb.AddRequest {
-	limits, _ := kb.LimitsOf(kb.TierStarter)
+	limits, _ := settings.LimitsOf(settings.TierStarter)
 	return kb.AddRequest{ID: id, NewID: "new", Name: id + ".txt", Source: sourceOf(text), Limits: limits,
 		Now: time.Date(2026, 2, 3, 4, 5, 6, 0, time.UTC), TTL: time.Hour}
 }

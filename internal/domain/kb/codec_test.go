@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // samples is one event of each type with its fields set.
@@ -25,7 +28,7 @@ func samples() []kb.Event {
 		&kb.Deleted{Receipt: "r"},
 		&kb.DocumentAdded{ID: "a", Version: 1, Name: "n", MediaType: "t", Metadata: map[string]string{"k": "v"}, Source: source,
 			Types: kb.ValueTypes{"k": kb.ValueTime}, Origin: "file:///a", Refetch: true,
-			OnDuplicate: kb.DuplicateFail, Chunking: &kb.ChunkingConfig{MaxWords: ptr(9)}, ExpireAt: epoch, Site: "s", Batch: "b"},
+			OnDuplicate: kb.DuplicateFail, Chunking: &settings.ChunkingConfig{MaxWords: ptr(9)}, ExpireAt: epoch, Site: "s", Batch: "b"},
 		&kb.DocumentUpdated{ID: "a", Description: kb.Description{Name: "n", Origin: "file:///a", Metadata: map[string]string{"k": "1"},
 			Types: kb.ValueTypes{"k": kb.ValueNumber}, ExpireAt: epoch, Batch: "b"}, Site: "s"},
 		&kb.DocumentStarted{ID: "a", Version: 1, Attempt: "x", Stage: kb.StateParsing},
@@ -40,7 +43,7 @@ func samples() []kb.Event {
 		&kb.DocumentDeleteRequested{ID: "a", Expired: true, By: "p", Site: "s"},
 		&kb.DocumentErasing{ID: "a", Counts: kb.ErasureCounts{Documents: 1, Chunks: 3}},
 		&kb.DocumentDeleted{ID: "a", Receipt: "r"},
-		&kb.GenerationBegun{Generation: kb.Generation{ID: 2, Model: "m", Vectors: "v", Chunking: &kb.ChunkingConfig{MaxWords: ptr(9)}, Hold: true}, Serving: "l"},
+		&kb.GenerationBegun{Generation: kb.Generation{ID: 2, Model: "m", Vectors: "v", Chunking: &settings.ChunkingConfig{MaxWords: ptr(9)}, Hold: true}, Serving: "l"},
 		&kb.DocumentBuilt{ID: "a", Generation: 2, From: "x", Kept: &cause,
 			Live: kb.Live{Version: 1, Attempt: "y", Chunks: 3, Embedded: true, Model: "m", Vectors: "v", Generation: 2, Content: content, Blob: "b", File: "f"}},
 		&kb.GenerationPaused{ID: 2},
@@ -61,25 +64,25 @@ func samples() []kb.Event {
 			Score: kb.TestScore{Questions: 1, HitRate: 1, FirstHitRate: 1, MeanRank: 1, MeanReciprocalRank: 1}}, Results: []kb.TestResult{{Question: "q2", Rank: 1}}},
 		&kb.FeedbackGiven{Feedback: kb.Feedback{ID: "f", Rating: 4, Kind: kb.FeedbackWrong, Comment: "c", Query: "q", Search: "s", Document: "a", Chunk: ptr(2)},
 			By: "p", At: epoch},
-		&kb.TenantConfigured{Config: full(3), Version: 4},
-		&kb.KBRegistered{ID: "k", UID: "u", DisplayName: "n", Created: epoch},
-		&kb.KBUnregistered{ID: "k", UID: "u"},
-		&kb.FileAdded{File: kb.File{ID: "f", Name: "n", Purpose: "p", MediaType: "t", Size: 9, SHA256: "s", Blob: "b", Created: epoch, ExpireAt: epoch, By: "u"}},
-		&kb.FileDeleteRequested{DeletingFile: kb.DeletingFile{ID: "f", Blob: "b", Size: 9, By: "u", At: epoch, Expired: true}},
-		&kb.FileDeleted{ID: "f", Receipt: "r"},
-		&kb.FilesDue{At: epoch},
+		&tenant.Configured{Config: full(3), Version: 4},
+		&tenant.KBRegistered{ID: "k", UID: "u", DisplayName: "n", Created: epoch},
+		&tenant.KBUnregistered{ID: "k", UID: "u"},
+		&tenant.FileAdded{File: tenant.File{ID: "f", Name: "n", Purpose: "p", MediaType: "t", Size: 9, SHA256: "s", Blob: "b", Created: epoch, ExpireAt: epoch, By: "u"}},
+		&tenant.FileDeleteRequested{DeletingFile: tenant.DeletingFile{ID: "f", Blob: "b", Size: 9, By: "u", At: epoch, Expired: true}},
+		&tenant.FileDeleted{ID: "f", Receipt: "r"},
+		&tenant.FilesDue{At: epoch},
 	}
 }
 
 func TestEveryEventSurvivesItsStoredFormUnderATypeOfItsOwn_INV12(t *testing.T) {
 	types := make(map[string]bool)
 	for _, e := range samples() {
-		typ, data, err := kb.EncodeEvent(e)
+		typ, data, err := event.Encode(e)
 		if err != nil || typ != e.Type() || types[typ] {
 			t.Errorf("%s stored as %q: %v", e.Type(), typ, err)
 		}
 		types[typ] = true
-		back, err := kb.DecodeEvent(typ, data)
+		back, err := event.Decode(typ, data)
 		if err != nil || !reflect.DeepEqual(back, e) {
 			t.Errorf("%s came back as %+v: %v", typ, back, err)
 		}
@@ -94,12 +97,12 @@ func TestEveryEventSurvivesItsStoredFormUnderATypeOfItsOwn_INV12(t *testing.T) {
 
 func TestAnEventOfANewerReleaseAndABrokenOneAreErrors_INV12(t *testing.T) {
 	for _, typ := range []string{"", "kb.merged", "document.", "Document.Added"} {
-		if e, err := kb.DecodeEvent(typ, []byte("{}")); err == nil || e != nil {
+		if e, err := event.Decode(typ, []byte("{}")); err == nil || e != nil {
 			t.Errorf("type %q was read as %v", typ, e)
 		}
 	}
 	for _, data := range []string{"", "{", "[]", `{"version":"one"}`, `{"version":1.5}`} {
-		if e, err := kb.DecodeEvent("document.added", []byte(data)); err == nil || e != nil {
+		if e, err := event.Decode("document.added", []byte(data)); err == nil || e != nil {
 			t.Errorf("%q was read as %v", data, e)
 		}
 	}
@@ -133,7 +136,7 @@ func TestAnEventThatDoesNotFitIsAnErrorAndChangesNothing_INV12(t *testing.T) {
 	}
 	for name, e := range map[string]kb.Event{
 		"created twice":         &kb.Created{},
-		"tenant's":              &kb.TenantConfigured{},
+		"tenant's":              &tenant.Configured{},
 		"unknown document":      &kb.DocumentPaused{ID: "b", Version: 1},
 		"other version":         &kb.DocumentCancelled{ID: "a", Version: 2},
 		"not pending":           &kb.DocumentStarted{ID: "a", Version: 1, Stage: kb.StateParsing},
@@ -158,7 +161,7 @@ func TestAnEventThatDoesNotFitIsAnErrorAndChangesNothing_INV12(t *testing.T) {
 
 func FuzzDecodeEventNeverPanicsNorDoesItsFold_INV12(f *testing.F) {
 	for _, e := range samples() {
-		typ, data, err := kb.EncodeEvent(e)
+		typ, data, err := event.Encode(e)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -167,18 +170,18 @@ func FuzzDecodeEventNeverPanicsNorDoesItsFold_INV12(f *testing.F) {
 	f.Add("document.started", []byte(`{"id":"a","version":1,"stage":200}`))
 	f.Add("document.added", []byte("null"))
 	f.Fuzz(func(t *testing.T, typ string, data []byte) {
-		e, err := kb.DecodeEvent(typ, data)
+		e, err := event.Decode(typ, data)
 		if err != nil {
 			return
 		}
-		again, raw, err := kb.EncodeEvent(e)
+		again, raw, err := event.Encode(e)
 		if err != nil || again != typ {
 			t.Fatalf("read as %s, but not written again: %v", again, err)
 		}
-		if _, err := kb.DecodeEvent(again, raw); err != nil {
+		if _, err := event.Decode(again, raw); err != nil {
 			t.Fatalf("written again, but not read: %v", err)
 		}
-		_ = kb.NewTenant("acme", kb.TierStarter).Apply(1, e)
+		_ = tenant.New("acme", settings.TierStarter).Apply(1, e)
 		_ = kb.New("docs").Apply(1, epoch, e)
 		w := active(t)
 		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
@@ -199,7 +202,7 @@ func FuzzRestoreNeverPanics_INV12(f *testing.F) {
 	f.Add([]byte(`{"format":1,"documents":[null]}`))
 	f.Add([]byte(`{"format":1,"phase":1,"documents":[{"id":"a","created_seq":1,"state":255}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_, _ = kb.RestoreTenant("acme", kb.TierStarter, data)
+		_, _ = tenant.Restore("acme", settings.TierStarter, data)
 		k, err := kb.Restore("docs", data)
 		if err != nil {
 			return

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 var (
@@ -41,7 +43,7 @@ func (k *KB) NoKnowledgeBase() *Error {
 type Patch struct {
 	DisplayName string
 	Description string
-	Config      Config
+	Config      settings.Config
 	Retention   Retention
 	Labels      map[string]string
 	Idle        time.Duration // idle time after which it is deleted; 0 means never
@@ -79,7 +81,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
 	}
-	if err := checkEtag(etag, k.Etag()); err != nil {
+	if err := CheckEtag(etag, k.Etag()); err != nil {
 		return nil, err
 	}
 	if len(mask) == 0 {
@@ -102,12 +104,10 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 		case "retention", "retention.max_age", "retention.from":
 			e.Retention.set(path, p.Retention)
 		default:
-			set, ok := configFields[path]
-			if !ok {
+			if !e.Config.CopyField(path, &p.Config) {
 				return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).
 					With("path", path)
 			}
-			set(&e.Config, &p.Config)
 		}
 	}
 	if err := e.Retention.Validate(); err != nil {
@@ -127,7 +127,7 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
 	}
-	if err := checkEtag(etag, k.Etag()); err != nil {
+	if err := CheckEtag(etag, k.Etag()); err != nil {
 		return nil, err
 	}
 	workspace = WorkspaceOr(workspace)
@@ -140,7 +140,8 @@ func (k *KB) Move(etag, workspace string) ([]Event, error) {
 	return []Event{&Placed{Workspace: workspace}}, nil
 }
 
-func checkEtag(got, want string) error {
+// CheckEtag fails unless got is empty or equal to want.
+func CheckEtag(got, want string) error {
 	if got != "" && got != want {
 		return Errorf(CodeAborted, ReasonEtagMismatch, "the etag does not match because the resource was modified; read it again and retry")
 	}
@@ -152,7 +153,7 @@ func (k *KB) Delete(etag string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
 	}
-	if err := checkEtag(etag, k.Etag()); err != nil {
+	if err := CheckEtag(etag, k.Etag()); err != nil {
 		return nil, err
 	}
 	return []Event{&DeleteRequested{}}, nil
@@ -172,13 +173,13 @@ func (k *KB) checkLimits(r AddRequest, old *Document) error {
 // CheckStorage checks that size bytes fit as the source of document id. It fails with
 // STORAGE_LIMIT, or with a *AllotmentShortfall if the tenant might grant more. Call it before
 // [KB.Fetched], because the size of a URL's content was unknown when [KB.Add] checked the limits.
-func (k *KB) CheckStorage(id string, size int64, limits Limits, granted *int64) error {
+func (k *KB) CheckStorage(id string, size int64, limits settings.Limits, granted *int64) error {
 	return k.checkStorage(k.Document(id), size, limits, granted)
 }
 
 // CheckRoom is [KB.CheckStorage] for an upload in progress, identified by the id and origin that
 // it will be added with.
-func (k *KB) CheckRoom(id, origin string, size int64, limits Limits, granted *int64) error {
+func (k *KB) CheckRoom(id, origin string, size int64, limits settings.Limits, granted *int64) error {
 	old := k.Document(id)
 	if origin != "" {
 		old, _ = k.resolveByOrigin(&AddRequest{ID: id, Origin: origin})
@@ -196,7 +197,7 @@ func (e *AllotmentShortfall) Error() string {
 
 // checkStorage checks the storage quota. A document counts with the sources of its newest and its
 // retained versions until it is erased.
-func (k *KB) checkStorage(old *Document, size int64, limits Limits, granted *int64) error {
+func (k *KB) checkStorage(old *Document, size int64, limits settings.Limits, granted *int64) error {
 	held, grows := k.StoredBytes(), size
 	if old != nil && !k.keepsSource(old) {
 		held, grows = held-old.Source.Stored(), size-old.Source.Stored()
@@ -245,7 +246,7 @@ func NoDocument(kbID, id string) error {
 }
 
 // Reprocess decides a new version from the stored source.
-func (k *KB) Reprocess(id string, chunking *ChunkingConfig) ([]Event, error) {
+func (k *KB) Reprocess(id string, chunking *settings.ChunkingConfig) ([]Event, error) {
 	d, err := k.Find(id)
 	if err != nil {
 		return nil, err
@@ -290,4 +291,24 @@ func (k *KB) DeleteDocument(id string) ([]Event, error) {
 		return nil, err
 	}
 	return []Event{&DocumentDeleteRequested{ID: id}}, nil
+}
+
+// DefaultWorkspace contains every knowledge base that was not assigned to another workspace.
+const DefaultWorkspace = "default"
+
+// WorkspaceOr returns id, or the default workspace if id is empty.
+func WorkspaceOr(id string) string {
+	if id == "" {
+		return DefaultWorkspace
+	}
+	return id
+}
+
+// DropFile decides the deletion of the document that is made of a file.
+func (k *KB) DropFile(id, by string, expired bool) []Event {
+	d := k.Document(id)
+	if k.phase != PhaseActive || d == nil || d.State == StateDeleting || d.Source.File != id {
+		return nil
+	}
+	return []Event{&DocumentDeleteRequested{ID: id, By: by, Expired: expired}}
 }

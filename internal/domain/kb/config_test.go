@@ -10,24 +10,25 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 func ptr[T any](v T) *T { return &v }
 
 // full is a layer with every field set, to values that depend on n.
-func full(n int) kb.Config {
-	return kb.Config{
-		Chunking:  kb.ChunkingConfig{TargetWords: ptr(100 + n), MaxWords: ptr(200 + n), OverlapSentences: ptr(n)},
-		Embedding: kb.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
-		Retrieval: kb.RetrievalConfig{Mode: ptr(kb.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
-			Fusion: ptr(kb.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
+func full(n int) settings.Config {
+	return settings.Config{
+		Chunking:  settings.ChunkingConfig{TargetWords: ptr(100 + n), MaxWords: ptr(200 + n), OverlapSentences: ptr(n)},
+		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
+		Retrieval: settings.RetrievalConfig{Mode: ptr(settings.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
+			Fusion: ptr(settings.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
 			TypoTolerance: ptr(n%2 == 1), Synonyms: ptr(fmt.Sprintf("a, b%d", n)), MaxPerDocument: ptr(n), RecencyWeight: ptr(0.1 * float64(n)),
 			RecencyHalfLifeDays: ptr(30 + n), DateKey: ptr(fmt.Sprint("date", n)), PreferLatest: ptr(n%2 == 1)},
 	}
 }
 
 // leaves maps the mask path of every field of a layer to the field's pointer.
-func leaves(c *kb.Config) map[string]reflect.Value {
+func leaves(c *settings.Config) map[string]reflect.Value {
 	out := make(map[string]reflect.Value)
 	var walk func(path string, v reflect.Value)
 	walk = func(path string, v reflect.Value) {
@@ -57,7 +58,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
-		for what, layer := range map[string]kb.Config{"set": given, "clear": {}} {
+		for what, layer := range map[string]settings.Config{"set": given, "clear": {}} {
 			w := newWorld(t)
 			w.do(w.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: have}))
 			w.do(w.k.Update("", kb.Patch{DisplayName: "other", Description: "other", Config: layer}, []string{path}))
@@ -77,17 +78,17 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 func TestUpdateMasksTheDescriptiveFieldsAndRefusesOthers_C7(t *testing.T) {
 	w := newWorld(t)
 	w.do(w.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: full(1)}))
-	w.do(w.k.Update("", kb.Patch{DisplayName: "new name", Description: "x", Config: kb.Config{}}, []string{"display_name"}))
-	w.do(w.k.Update("", kb.Patch{DisplayName: "y", Description: "new text", Config: kb.Config{}}, []string{"description"}))
+	w.do(w.k.Update("", kb.Patch{DisplayName: "new name", Description: "x", Config: settings.Config{}}, []string{"display_name"}))
+	w.do(w.k.Update("", kb.Patch{DisplayName: "y", Description: "new text", Config: settings.Config{}}, []string{"description"}))
 	if w.k.DisplayName() != "new name" || w.k.Description() != "new text" || !reflect.DeepEqual(w.k.Config(), full(1)) {
 		t.Errorf("updated to %s", observe(t, w.k, nil))
 	}
-	w.do(w.k.Update("", kb.Patch{DisplayName: "", Description: "", Config: kb.Config{}}, []string{"display_name", "description", "config.embedding"}))
+	w.do(w.k.Update("", kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}}, []string{"display_name", "description", "config.embedding"}))
 	if w.k.DisplayName() != "" || w.k.Description() != "" || w.k.Config().Embedding.Model != nil || w.k.ConfigVersion() != 4 {
 		t.Errorf("cleared to %s", observe(t, w.k, nil))
 	}
 	for _, mask := range [][]string{nil, {}, {""}, {"*"}, {"uid"}, {"config."}, {"Config"}, {"display_name", "config.chunking.words"}} {
-		_, err := w.k.Update("", kb.Patch{DisplayName: "z", Description: "z", Config: kb.Config{}}, mask)
+		_, err := w.k.Update("", kb.Patch{DisplayName: "z", Description: "z", Config: settings.Config{}}, mask)
 		e := refused(t, err, kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid)
 		if len(mask) == 2 && e.Metadata["path"] != mask[1] {
 			t.Errorf("the error names path %q", e.Metadata["path"])
@@ -115,11 +116,11 @@ func TestConfigurationIsRefusedOutsideItsRanges_C7(t *testing.T) {
 	} {
 		good, bad := number(path, r[0], r[1])
 		for i, x := range append(good, bad...) {
-			var c kb.Config
+			var c settings.Config
 			field := leaves(&c)[path]
 			field.Set(reflect.New(field.Type().Elem()))
 			field.Elem().Set(reflect.ValueOf(x).Convert(field.Type().Elem()))
-			err := c.Validate(nil)
+			err := kb.ConfigError(c.Violations(nil))
 			if i < len(good) {
 				if err != nil {
 					t.Errorf("%s = %v: %v", path, x, err)
@@ -135,47 +136,47 @@ func TestConfigurationIsRefusedOutsideItsRanges_C7(t *testing.T) {
 }
 
 func TestConfigurationNamesEveryViolationAndKnowsItsModels_C7(t *testing.T) {
-	if err := (kb.Config{}).Validate(nil); err != nil {
+	if err := kb.ConfigError((settings.Config{}).Violations(nil)); err != nil {
 		t.Errorf("an empty layer: %v", err)
 	}
 	offered := func(m string) bool { return m == "bge-small" }
-	if err := kb.BuiltIn("bge-small").Validate(offered); err != nil {
+	if err := kb.ConfigError(settings.BuiltIn("bge-small").Violations(offered)); err != nil {
 		t.Errorf("the built-in layer: %v", err)
 	}
-	bad := kb.Config{Retrieval: kb.RetrievalConfig{TopN: ptr(0), MinScore: ptr(math.NaN())}, Embedding: kb.EmbeddingConfig{Model: ptr("other")}}
-	e, _ := errors.AsType[*kb.Error](bad.Validate(offered))
+	bad := settings.Config{Retrieval: settings.RetrievalConfig{TopN: ptr(0), MinScore: ptr(math.NaN())}, Embedding: settings.EmbeddingConfig{Model: ptr("other")}}
+	e, _ := errors.AsType[*kb.Error](kb.ConfigError(bad.Violations(offered)))
 	if e == nil || len(e.Fields) != 3 {
 		t.Fatalf("three mistakes: %v", e)
 	}
 	for _, name := range []string{"", " ", "a b", "-a", "a\n", strings.Repeat("m", 129)} {
-		if err := (kb.Config{Embedding: kb.EmbeddingConfig{Model: &name}}).Validate(nil); !kb.Is(err, kb.ReasonConfigInvalid) {
+		if err := kb.ConfigError((settings.Config{Embedding: settings.EmbeddingConfig{Model: &name}}).Violations(nil)); !kb.Is(err, kb.ReasonConfigInvalid) {
 			t.Errorf("model %q: %v", name, err)
 		}
 	}
-	if err := (kb.Config{Embedding: kb.EmbeddingConfig{Model: ptr("org/model:v1.5")}}).Validate(nil); err != nil {
+	if err := kb.ConfigError((settings.Config{Embedding: settings.EmbeddingConfig{Model: ptr("org/model:v1.5")}}).Violations(nil)); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
-	layers := [4]kb.Config{full(1), full(2), full(3), full(4)} // built-in, tenant, own, call
-	for set := range 8 {                                       // which of the three upper layers have their fields
-		given := [4]kb.Config{layers[0]}
+	layers := [4]settings.Config{full(1), full(2), full(3), full(4)} // built-in, tenant, own, call
+	for set := range 8 {                                             // which of the three upper layers have their fields
+		given := [4]settings.Config{layers[0]}
 		want := 0
 		for i := 1; i < 4; i++ {
 			if set&(1<<(i-1)) != 0 {
 				given[i], want = layers[i], i
 			}
 		}
-		e := kb.Resolve(given[0], given[1], given[2], given[3])
+		e := settings.Resolve(given[0], given[1], given[2], given[3])
 		c := layers[want]
-		expected := kb.Effective{TargetWords: *c.Chunking.TargetWords, MaxWords: *c.Chunking.MaxWords, OverlapSentences: *c.Chunking.OverlapSentences,
+		expected := settings.Effective{TargetWords: *c.Chunking.TargetWords, MaxWords: *c.Chunking.MaxWords, OverlapSentences: *c.Chunking.OverlapSentences,
 			Model: *c.Embedding.Model, Mode: *c.Retrieval.Mode, TopN: *c.Retrieval.TopN, KeywordWeight: *c.Retrieval.KeywordWeight,
 			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity,
 			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms, MaxPerDocument: *c.Retrieval.MaxPerDocument,
 			RecencyWeight: *c.Retrieval.RecencyWeight, RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays, DateKey: *c.Retrieval.DateKey, PreferLatest: *c.Retrieval.PreferLatest}
 		for path := range leaves(&c) {
-			expected.Sources[slices.Index(kb.SettingPaths[:], strings.TrimPrefix(path, "config."))] = kb.LayerBuiltIn + kb.Layer(want)
+			expected.Sources[slices.Index(settings.SettingPaths[:], strings.TrimPrefix(path, "config."))] = settings.LayerBuiltIn + settings.Layer(want)
 		}
 		if !reflect.DeepEqual(e, expected) {
 			t.Errorf("layers %03b: %+v, wanted %+v", set, e, expected)
@@ -184,15 +185,15 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 }
 
 func TestEachFieldIsResolvedByItself_C7(t *testing.T) {
-	var call kb.Config
+	var call settings.Config
 	for path := range leaves(&call) {
-		one, from := kb.Config{}, full(4)
+		one, from := settings.Config{}, full(4)
 		leaves(&one)[path].Set(leaves(&from)[path])
-		e := kb.Resolve(full(1), kb.Config{}, kb.Config{}, one)
+		e := settings.Resolve(full(1), settings.Config{}, settings.Config{}, one)
 		for other := range leaves(&call) {
-			want := kb.LayerBuiltIn
+			want := settings.LayerBuiltIn
 			if other == path {
-				want = kb.LayerCall
+				want = settings.LayerCall
 			}
 			if got := e.Sources.Of(strings.TrimPrefix(other, "config.")); got != want {
 				t.Errorf("call sets %s: %s comes from layer %d", path, other, got)
@@ -202,16 +203,40 @@ func TestEachFieldIsResolvedByItself_C7(t *testing.T) {
 }
 
 func TestLayersThatAreFineApartMayNotBeTogether_C7(t *testing.T) {
-	own := kb.Config{Chunking: kb.ChunkingConfig{TargetWords: ptr(200)}}
-	if err := own.Validate(nil); err != nil {
+	own := settings.Config{Chunking: settings.ChunkingConfig{TargetWords: ptr(200)}}
+	if err := kb.ConfigError(own.Violations(nil)); err != nil {
 		t.Fatal(err)
 	}
-	e, _ := errors.AsType[*kb.Error](kb.Resolve(kb.BuiltIn("m"), kb.Config{}, own, kb.Config{}).ValidateEffective())
+	e, _ := errors.AsType[*kb.Error](kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()))
 	if e == nil || e.Reason != kb.ReasonConfigInvalid || e.Fields[0].Field != "config.chunking.max_words" {
 		t.Errorf("target 200 above the built-in maximum: %v", e)
 	}
 	own.Chunking.MaxWords = ptr(200)
-	if err := kb.Resolve(kb.BuiltIn("m"), kb.Config{}, own, kb.Config{}).ValidateEffective(); err != nil {
+	if err := kb.ConfigError(settings.Resolve(settings.BuiltIn("m"), settings.Config{}, own, settings.Config{}).Violations()); err != nil {
 		t.Errorf("target = maximum: %v", err)
+	}
+}
+
+func TestTheSecondFormatTakesOnlyDefaultKeywordSettings_H3(t *testing.T) {
+	fit := func(r settings.RetrievalConfig) error {
+		return kb.Fit(kb.FormatSecond, []kb.Event{&kb.Created{UID: "u", Config: settings.Config{Retrieval: r.WithoutNewDefaults()}}})
+	}
+	if err := fit(settings.BuiltIn("m").Retrieval); err != nil {
+		t.Errorf("the defaults: %v", err)
+	}
+	for _, r := range []settings.RetrievalConfig{{TypoTolerance: ptr(false)}, {Synonyms: ptr("a, b")}} {
+		if err := fit(r); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+			t.Errorf("%s: %v", image(t, r), err)
+		}
+	}
+}
+
+func TestMalformedSynonymsAreRefused_K3(t *testing.T) {
+	for _, text := range []string{"alone", "a,", "a, ?", "=> b", "a => b => c", "a = b, c", "a -> b, c", "a, " + strings.Repeat("b ", settings.MaxSynonymWords+1),
+		strings.Repeat("a, ", settings.MaxSynonymTerms) + "b", strings.Repeat("a, b\n", settings.MaxSynonymBytes/5+1)} {
+		err := kb.ConfigError(settings.Config{Retrieval: settings.RetrievalConfig{Synonyms: &text}}.Violations(nil))
+		if e := refused(t, err, kb.CodeInvalidArgument, kb.ReasonConfigInvalid); e.Fields[0].Field != "config.retrieval.synonyms" {
+			t.Errorf("%.30q: %v", text, e)
+		}
 	}
 }

@@ -2,9 +2,7 @@ package kb
 
 import (
 	"fmt"
-	"maps"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 )
@@ -74,20 +72,11 @@ func (s *Site) SameSource(other *Site) bool {
 
 // ConnectorGroupPrefix starts the ids of the directory's groups that a connector maintains.
 func ConnectorGroupPrefix(kbID, connector string) string {
-	return connectorGroups(kbID) + connector + "/"
+	return ConnectorGroups(kbID) + connector + "/"
 }
 
-func connectorGroups(kbID string) string { return "connector/" + kbID + "/" }
-
-// dropConnectorGroups decides to delete the groups of a knowledge base's connectors.
-func (t *Tenant) dropConnectorGroups(kbID string) (events []Event) {
-	for _, id := range slices.Sorted(maps.Keys(t.groups.members)) {
-		if strings.HasPrefix(id, connectorGroups(kbID)) {
-			events = append(events, &GroupDeleted{ID: id})
-		}
-	}
-	return events
-}
+// ConnectorGroups starts the ids of the groups of all connectors of a knowledge base.
+func ConnectorGroups(kbID string) string { return "connector/" + kbID + "/" }
 
 // FindConnector looks up a connector of any type.
 func (k *KB) FindConnector(id string) (*Site, error) {
@@ -112,7 +101,7 @@ func (k *KB) CreateConnector(s Site) ([]Event, error) {
 	case k.Site(s.ID) != nil:
 		return nil, Errorf(CodeAlreadyExists, ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, k.id).With("connector", s.ID)
 	case len(k.sites) >= MaxSites:
-		return nil, tooMany("connectors and websites in a knowledge base", MaxSites)
+		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxSites)
 	case s.IsWebsite():
 		return k.CreateSite(s)
 	}
@@ -129,7 +118,7 @@ func (k *KB) UpdateConnector(s Site) ([]Event, error) {
 		return nil, err
 	}
 	if s.Address = canonicalAddress(s.Address); s.Address != old.Address {
-		return nil, invalidField("connector.settings", "cannot change the url of a website; create another connector")
+		return nil, InvalidField("connector.settings", "cannot change the url of a website; create another connector")
 	}
 	if s.SameSource(old) && s.Every == old.Every && s.Paused == old.Paused {
 		return nil, nil
@@ -140,9 +129,9 @@ func (k *KB) UpdateConnector(s Site) ([]Event, error) {
 func (s *Site) checkConnector() error {
 	switch {
 	case !ValidSlug(s.ID):
-		return invalidField("connector_id", "must be 1 to 63 lower-case letters, digits and hyphens")
+		return InvalidField("connector_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Every != 0 && (s.Every < MinSiteInterval || s.Every > MaxSiteInterval):
-		return invalidField("connector.interval", "must be between 1 minute and 1 year")
+		return InvalidField("connector.interval", "must be between 1 minute and 1 year")
 	}
 	return nil
 }

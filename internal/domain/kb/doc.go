@@ -1,8 +1,8 @@
-// Package kb is Granary's domain model: tenants and their limits, knowledge bases,
-// configuration, documents, and the events that change them. It imports only the standard
-// library and uses no clock, network, store or goroutine; callers pass in times and ids.
+// Package kb is the domain model of a knowledge base: its documents, the events that change them,
+// and the errors of the API. It imports only the standard library and package settings, and
+// uses no clock, network, store or goroutine; callers pass in times and ids.
 //
-// The state is event-sourced: a [KB] or a [Tenant] is the fold of its events ([KB.Apply]).
+// The state is event-sourced: a [KB] is the fold of its events ([KB.Apply]).
 // A command "decides" events: it validates a request and returns events without changing
 // anything. The caller appends them to the grain's journal and applies them. Documents are
 // replaced, never mutated, so a pointer from [KB.Document] stays valid and unchanged.

@@ -3,6 +3,8 @@ package kb
 import (
 	"maps"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // DocumentState is the processing state of a document version. Values match granary.v1.DocumentState.
@@ -136,51 +138,51 @@ type Content struct {
 // Document is a document with its newest version and its searchable content. Values are immutable
 // once in a [KB]; Apply replaces them.
 type Document struct {
-	ID          string            `json:"id"`
-	Name        string            `json:"name,omitempty"` // display name, usually a file name
-	MediaType   string            `json:"media_type,omitempty"`
-	Origin      string            `json:"origin,omitempty"` // source path or URL; unique among documents
-	Site        string            `json:"site,omitempty"`   // connector that added it
-	Batch       string            `json:"batch,omitempty"`  // last batch that it was added in
-	Metadata    map[string]string `json:"metadata,omitempty"`
-	Types       ValueTypes        `json:"types,omitempty"`    // types of the non-string metadata values
-	Chunking    *ChunkingConfig   `json:"chunking,omitempty"` // override for this document
-	Version     int64             `json:"version"`
-	Source      Source            `json:"source"`
-	Refetch     bool              `json:"refetch,omitempty"`   // the page must be fetched again and may be unchanged
-	Renewed     bool              `json:"renewed,omitempty"`   // the server created this version by reprocessing
-	Kept        bool              `json:"kept,omitempty"`      // the searchable content was built from the source being refetched
-	Unchanged   bool              `json:"unchanged,omitempty"` // the refetched page was unchanged
-	Attempt     string            `json:"attempt,omitempty"`   // current attempt of the newest version
-	Chunked     int               `json:"chunked,omitempty"`   // chunks the current attempt has durably written; 0 before
-	Model       string            `json:"model,omitempty"`     // embedding model of the current attempt
-	Runs        int               `json:"runs,omitempty"`      // processing runs of this version
-	Failures    int               `json:"failures,omitempty"`  // runs that ended in a retryable error
-	Crashes     int               `json:"crashes,omitempty"`   // runs that ended without reporting a result
-	State       DocumentState     `json:"state"`
-	OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
-	Running     bool              `json:"running,omitempty"` // a run started and has not ended
-	RetryAt     time.Time         `json:"retry_at,omitzero"`
-	Error       *DocumentError    `json:"error,omitempty"`
-	Content     Content           `json:"content"`
-	Live        *Live             `json:"live,omitempty"`
-	Next        *Live             `json:"next,omitempty"`   // the same version in the generation being built
-	Former      *Live             `json:"former,omitempty"` // the same version in the previous generation
-	Created     time.Time         `json:"created"`
-	VersionAt   time.Time         `json:"version_at,omitzero"` // when the newest version was added
-	ExpireAt    time.Time         `json:"expire_at,omitzero"`  // the document's own expiry
-	Date        time.Time         `json:"date,omitzero"`       // the date that was set; see [Document.OwnDate]
-	Updated     time.Time         `json:"updated"`
-	Trace       *Trace            `json:"trace,omitempty"`   // trace of the call that added the newest version, while that is pending
-	Erasure     *Erasure          `json:"erasure,omitempty"` // while it is being deleted
-	CreatedSeq  int64             `json:"created_seq"`
-	UpdatedSeq  int64             `json:"updated_seq"`
-	Earlier     []int64           `json:"earlier,omitempty"` // see [Document.History]
-	Shown       int64             `json:"shown,omitempty"`   // revision since which this content, name and metadata are searchable
-	Past        *Past             `json:"past,omitempty"`    // previous versions
-	Rule        string            `json:"rule,omitempty"`    // id of its access rule, which also guards its previous versions
-	Item        *SourceItem       `json:"item,omitempty"`    // what it mirrors, if a connector other than a website added it
-	access      *AccessRule       // see [Document.Access]
+	ID          string                   `json:"id"`
+	Name        string                   `json:"name,omitempty"` // display name, usually a file name
+	MediaType   string                   `json:"media_type,omitempty"`
+	Origin      string                   `json:"origin,omitempty"` // source path or URL; unique among documents
+	Site        string                   `json:"site,omitempty"`   // connector that added it
+	Batch       string                   `json:"batch,omitempty"`  // last batch that it was added in
+	Metadata    map[string]string        `json:"metadata,omitempty"`
+	Types       ValueTypes               `json:"types,omitempty"`    // types of the non-string metadata values
+	Chunking    *settings.ChunkingConfig `json:"chunking,omitempty"` // override for this document
+	Version     int64                    `json:"version"`
+	Source      Source                   `json:"source"`
+	Refetch     bool                     `json:"refetch,omitempty"`   // the page must be fetched again and may be unchanged
+	Renewed     bool                     `json:"renewed,omitempty"`   // the server created this version by reprocessing
+	Kept        bool                     `json:"kept,omitempty"`      // the searchable content was built from the source being refetched
+	Unchanged   bool                     `json:"unchanged,omitempty"` // the refetched page was unchanged
+	Attempt     string                   `json:"attempt,omitempty"`   // current attempt of the newest version
+	Chunked     int                      `json:"chunked,omitempty"`   // chunks the current attempt has durably written; 0 before
+	Model       string                   `json:"model,omitempty"`     // embedding model of the current attempt
+	Runs        int                      `json:"runs,omitempty"`      // processing runs of this version
+	Failures    int                      `json:"failures,omitempty"`  // runs that ended in a retryable error
+	Crashes     int                      `json:"crashes,omitempty"`   // runs that ended without reporting a result
+	State       DocumentState            `json:"state"`
+	OnDuplicate OnDuplicate              `json:"on_duplicate,omitempty"`
+	Running     bool                     `json:"running,omitempty"` // a run started and has not ended
+	RetryAt     time.Time                `json:"retry_at,omitzero"`
+	Error       *DocumentError           `json:"error,omitempty"`
+	Content     Content                  `json:"content"`
+	Live        *Live                    `json:"live,omitempty"`
+	Next        *Live                    `json:"next,omitempty"`   // the same version in the generation being built
+	Former      *Live                    `json:"former,omitempty"` // the same version in the previous generation
+	Created     time.Time                `json:"created"`
+	VersionAt   time.Time                `json:"version_at,omitzero"` // when the newest version was added
+	ExpireAt    time.Time                `json:"expire_at,omitzero"`  // the document's own expiry
+	Date        time.Time                `json:"date,omitzero"`       // the date that was set; see [Document.OwnDate]
+	Updated     time.Time                `json:"updated"`
+	Trace       *Trace                   `json:"trace,omitempty"`   // trace of the call that added the newest version, while that is pending
+	Erasure     *Erasure                 `json:"erasure,omitempty"` // while it is being deleted
+	CreatedSeq  int64                    `json:"created_seq"`
+	UpdatedSeq  int64                    `json:"updated_seq"`
+	Earlier     []int64                  `json:"earlier,omitempty"` // see [Document.History]
+	Shown       int64                    `json:"shown,omitempty"`   // revision since which this content, name and metadata are searchable
+	Past        *Past                    `json:"past,omitempty"`    // previous versions
+	Rule        string                   `json:"rule,omitempty"`    // id of its access rule, which also guards its previous versions
+	Item        *SourceItem              `json:"item,omitempty"`    // what it mirrors, if a connector other than a website added it
+	access      *AccessRule              // see [Document.Access]
 }
 
 // Trace is the trace context for the processing of a version.
@@ -206,4 +208,13 @@ func cloneOrNil[M ~map[K]V, K comparable, V any](m M) M {
 		return nil
 	}
 	return maps.Clone(m)
+}
+
+// Stored returns the bytes that count against the knowledge base. A file's bytes count against the
+// tenant instead.
+func (s Source) Stored() int64 {
+	if s.File != "" {
+		return 0
+	}
+	return s.Size
 }

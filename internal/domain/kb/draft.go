@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Draft limits. A draft's sources are unclaimed blobs, which stores delete after a day, so a draft
@@ -31,21 +33,21 @@ type Draft struct {
 
 // DraftSource is a source with the settings of its future document. Values are immutable once in a draft.
 type DraftSource struct {
-	ID          string            `json:"id"` // a number, unique within the draft
-	Document    string            `json:"document,omitempty"`
-	Origin      string            `json:"origin,omitempty"`
-	Name        string            `json:"name,omitempty"`
-	MediaType   string            `json:"media_type,omitempty"`
-	Metadata    map[string]string `json:"metadata,omitempty"`
-	Types       ValueTypes        `json:"types,omitempty"`
-	OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
-	Chunking    *ChunkingConfig   `json:"chunking,omitempty"`
-	ExpireAt    time.Time         `json:"expire_at,omitzero"`
-	Date        time.Time         `json:"date,omitzero"`
-	TTL         time.Duration     `json:"ttl,omitempty"`
-	Source      Source            `json:"source"`
-	Reading     *ParseResult      `json:"reading,omitempty"` // nil until parsed
-	Access      *AccessRule       `json:"access,omitempty"`
+	ID          string                   `json:"id"` // a number, unique within the draft
+	Document    string                   `json:"document,omitempty"`
+	Origin      string                   `json:"origin,omitempty"`
+	Name        string                   `json:"name,omitempty"`
+	MediaType   string                   `json:"media_type,omitempty"`
+	Metadata    map[string]string        `json:"metadata,omitempty"`
+	Types       ValueTypes               `json:"types,omitempty"`
+	OnDuplicate OnDuplicate              `json:"on_duplicate,omitempty"`
+	Chunking    *settings.ChunkingConfig `json:"chunking,omitempty"`
+	ExpireAt    time.Time                `json:"expire_at,omitzero"`
+	Date        time.Time                `json:"date,omitzero"`
+	TTL         time.Duration            `json:"ttl,omitempty"`
+	Source      Source                   `json:"source"`
+	Reading     *ParseResult             `json:"reading,omitempty"` // nil until parsed
+	Access      *AccessRule              `json:"access,omitempty"`
 }
 
 // ParseResult is the result of parsing a source.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Code classes an error the way google.rpc.Code does; the numbers are the same.
@@ -160,8 +162,8 @@ func Errorf(code Code, reason, format string, args ...any) *Error {
 	return &Error{Code: code, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// invalidField returns the error for an invalid request field.
-func invalidField(field, what string) error {
+// InvalidField returns the error for an invalid request field.
+func InvalidField(field, what string) error {
 	e := Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s %s", field, what)
 	e.Fields = []FieldViolation{{Field: field, Description: what}}
 	return e
@@ -186,4 +188,16 @@ func (e *Error) After(d time.Duration) *Error {
 func Is(err error, reason string) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Reason == reason
+}
+
+// ConfigError returns the error for invalid settings, or nil if there are no violations.
+func ConfigError(violations []settings.Violation) error {
+	if len(violations) == 0 {
+		return nil
+	}
+	e := Errorf(CodeInvalidArgument, ReasonConfigInvalid, "invalid configuration: %s: %s", violations[0].Field, violations[0].Description)
+	for _, v := range violations {
+		e.Fields = append(e.Fields, FieldViolation(v))
+	}
+	return e
 }

@@ -1,9 +1,9 @@
 package kb
 
 import (
-	"encoding/json"
-	"fmt"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Event is a decided change. Its type name is stored and never changes meaning.
@@ -13,14 +13,14 @@ type Event interface{ Type() string }
 type (
 	// Created opens a new incarnation of a knowledge base.
 	Created struct {
-		UID         string    `json:"uid"`
-		DisplayName string    `json:"display_name,omitempty"`
-		Description string    `json:"description,omitempty"`
-		Config      Config    `json:"config"`
-		Retention   Retention `json:"retention,omitzero"`
-		Importing   string    `json:"importing,omitempty"` // hash of the archive being imported
-		Model       string    `json:"model,omitempty"`     // initial embedding model; "" in the first release
-		Vectors     string    `json:"vectors,omitempty"`   // vector store of the first generation
+		UID         string          `json:"uid"`
+		DisplayName string          `json:"display_name,omitempty"`
+		Description string          `json:"description,omitempty"`
+		Config      settings.Config `json:"config"`
+		Retention   Retention       `json:"retention,omitzero"`
+		Importing   string          `json:"importing,omitempty"` // hash of the archive being imported
+		Model       string          `json:"model,omitempty"`     // initial embedding model; "" in the first release
+		Vectors     string          `json:"vectors,omitempty"`   // vector store of the first generation
 
 		Labels map[string]string `json:"labels,omitempty"`
 		Idle   time.Duration     `json:"idle,omitempty"` // idle time after which it is deleted
@@ -33,12 +33,12 @@ type (
 	Registered struct{}
 	// Updated replaces the descriptive fields and the configuration.
 	Updated struct {
-		DisplayName   string    `json:"display_name,omitempty"`
-		Description   string    `json:"description,omitempty"`
-		Config        Config    `json:"config"`
-		ConfigVersion int64     `json:"config_version"`
-		Retention     Retention `json:"retention,omitzero"`
-		Model         string    `json:"model,omitempty"` // new embedding model, without a new generation; "" means unchanged
+		DisplayName   string          `json:"display_name,omitempty"`
+		Description   string          `json:"description,omitempty"`
+		Config        settings.Config `json:"config"`
+		ConfigVersion int64           `json:"config_version"`
+		Retention     Retention       `json:"retention,omitzero"`
+		Model         string          `json:"model,omitempty"` // new embedding model, without a new generation; "" means unchanged
 
 		Labels map[string]string `json:"labels,omitempty"`
 		Idle   time.Duration     `json:"idle,omitempty"`
@@ -64,24 +64,24 @@ type (
 type (
 	// DocumentAdded queues a new document or a new version.
 	DocumentAdded struct {
-		ID          string            `json:"id"`
-		Version     int64             `json:"version"`
-		Name        string            `json:"name,omitempty"`
-		MediaType   string            `json:"media_type,omitempty"`
-		Metadata    map[string]string `json:"metadata,omitempty"`
-		Types       ValueTypes        `json:"types,omitempty"`
-		Source      Source            `json:"source"`
-		Origin      string            `json:"origin,omitempty"`
-		OnDuplicate OnDuplicate       `json:"on_duplicate,omitempty"`
-		Chunking    *ChunkingConfig   `json:"chunking,omitempty"`
-		ExpireAt    time.Time         `json:"expire_at,omitzero"` // the document's own expiry
-		Date        time.Time         `json:"date,omitzero"`      // see [Document.Date]
-		Refetch     bool              `json:"refetch,omitempty"`  // Source is the previous version's until the fetch finds a change
-		Site        string            `json:"site,omitempty"`     // website whose sync adds it
-		Batch       string            `json:"batch,omitempty"`    // batch that it is added in
-		Renewed     bool              `json:"renewed,omitempty"`  // server-initiated reprocessing of the previous version
-		Trace       *Trace            `json:"trace,omitempty"`    // trace of the adding call, if sampled
-		Access      *AccessRule       `json:"access,omitempty"`   // of a new document; see DocumentAccessChanged for later changes
+		ID          string                   `json:"id"`
+		Version     int64                    `json:"version"`
+		Name        string                   `json:"name,omitempty"`
+		MediaType   string                   `json:"media_type,omitempty"`
+		Metadata    map[string]string        `json:"metadata,omitempty"`
+		Types       ValueTypes               `json:"types,omitempty"`
+		Source      Source                   `json:"source"`
+		Origin      string                   `json:"origin,omitempty"`
+		OnDuplicate OnDuplicate              `json:"on_duplicate,omitempty"`
+		Chunking    *settings.ChunkingConfig `json:"chunking,omitempty"`
+		ExpireAt    time.Time                `json:"expire_at,omitzero"` // the document's own expiry
+		Date        time.Time                `json:"date,omitzero"`      // see [Document.Date]
+		Refetch     bool                     `json:"refetch,omitempty"`  // Source is the previous version's until the fetch finds a change
+		Site        string                   `json:"site,omitempty"`     // website whose sync adds it
+		Batch       string                   `json:"batch,omitempty"`    // batch that it is added in
+		Renewed     bool                     `json:"renewed,omitempty"`  // server-initiated reprocessing of the previous version
+		Trace       *Trace                   `json:"trace,omitempty"`    // trace of the adding call, if sampled
+		Access      *AccessRule              `json:"access,omitempty"`   // of a new document; see DocumentAccessChanged for later changes
 	}
 	// DocumentUpdated replaces a document's description without reprocessing it.
 	DocumentUpdated struct {
@@ -172,28 +172,6 @@ type (
 	}
 )
 
-// Events of a tenant.
-type (
-	// TenantConfigured replaces the tenant's default configuration.
-	TenantConfigured struct {
-		Config  Config `json:"config"`
-		Version int64  `json:"version"`
-	}
-	// KBRegistered lists a knowledge base.
-	KBRegistered struct {
-		ID          string    `json:"id"`
-		UID         string    `json:"uid"`
-		DisplayName string    `json:"display_name,omitempty"`
-		Workspace   string    `json:"workspace,omitempty"`
-		Created     time.Time `json:"created"`
-	}
-	// KBUnregistered removes a knowledge base from the tenant's list.
-	KBUnregistered struct {
-		ID  string `json:"id"`
-		UID string `json:"uid"`
-	}
-)
-
 // Type names; see [Event].
 func (*Created) Type() string                 { return "kb.created" }
 func (*Registered) Type() string              { return "kb.registered" }
@@ -215,112 +193,6 @@ func (*DocumentFailed) Type() string          { return "document.failed" }
 func (*DocumentCancelled) Type() string       { return "document.cancelled" }
 func (*DocumentDeleteRequested) Type() string { return "document.delete_requested" }
 func (*DocumentDeleted) Type() string         { return "document.deleted" }
-func (*TenantConfigured) Type() string        { return "tenant.configured" }
-func (*KBRegistered) Type() string            { return "tenant.kb_registered" }
-func (*KBUnregistered) Type() string          { return "tenant.kb_unregistered" }
-
-// newEvent makes an empty event of a stored type; nil for an unknown one.
-func newEvent(typ string) Event { //nolint:cyclop // one flat table
-	switch typ {
-	case "kb.created":
-		return &Created{}
-	case "kb.imported":
-		return &Imported{}
-	case "kb.registered":
-		return &Registered{}
-	case "kb.updated":
-		return &Updated{}
-	case "kb.placed":
-		return &Placed{}
-	case "kb.delete_requested":
-		return &DeleteRequested{}
-	case "kb.erasing":
-		return &Erasing{}
-	case "document.erasing":
-		return &DocumentErasing{}
-	case "kb.deleted":
-		return &Deleted{}
-	case "document.added":
-		return &DocumentAdded{}
-	case "document.updated":
-		return &DocumentUpdated{}
-	case "document.started":
-		return &DocumentStarted{}
-	case "document.fetched":
-		return &DocumentFetched{}
-	case "document.unchanged":
-		return &DocumentUnchanged{}
-	case "document.chunked":
-		return &DocumentChunked{}
-	case "document.indexed":
-		return &DocumentIndexed{}
-	case "document.paused":
-		return &DocumentPaused{}
-	case "document.retried":
-		return &DocumentRetried{}
-	case "document.failed":
-		return &DocumentFailed{}
-	case "document.cancelled":
-		return &DocumentCancelled{}
-	case "document.delete_requested":
-		return &DocumentDeleteRequested{}
-	case "document.deleted":
-		return &DocumentDeleted{}
-	case "tenant.configured":
-		return &TenantConfigured{}
-	case "tenant.kb_registered":
-		return &KBRegistered{}
-	case "tenant.kb_unregistered":
-		return &KBUnregistered{}
-	}
-	switch typ {
-	case "kb.versions_expired":
-		return &VersionsExpired{}
-	case "access_rule.set":
-		return &AccessRuleSet{}
-	case "access_rule.deleted":
-		return &AccessRuleDeleted{}
-	case "document.access_changed":
-		return &DocumentAccessChanged{}
-	case "document.synced":
-		return &DocumentSynced{}
-	case "feedback.given":
-		return &FeedbackGiven{}
-	case "test.questions_changed":
-		return &TestQuestionsChanged{}
-	case "test.run_recorded":
-		return &TestRunRecorded{}
-	}
-	if e := newSiteEvent(typ); e != nil {
-		return e
-	}
-	if e := newGenerationEvent(typ); e != nil {
-		return e
-	}
-	return newTenantEvent(typ)
-}
-
-// EncodeEvent returns the stored form of an event.
-func EncodeEvent(e Event) (typ string, data []byte, err error) {
-	data, err = json.Marshal(e)
-	if err != nil {
-		return "", nil, fmt.Errorf("kb: encode %s: %w", e.Type(), err)
-	}
-	return e.Type(), data, nil
-}
-
-// DecodeEvent reads the stored form. An unknown type was written by a newer
-// release and is an error: guessing would lose state.
-func DecodeEvent(typ string, data []byte) (Event, error) {
-	e := newEvent(typ)
-	if e == nil {
-		return nil, fmt.Errorf("kb: event type %q is unknown to this release", typ)
-	}
-	if err := json.Unmarshal(data, e); err != nil {
-		return nil, fmt.Errorf("kb: decode %s: %w", typ, err)
-	}
-	return e, nil
-}
 
 // Subject is the id of the document an event is about, "" when it is about none.
 func Subject(e Event) string {
@@ -361,4 +233,24 @@ func Subject(e Event) string {
 		return e.ID
 	}
 	return ""
+}
+
+// Events returns an empty event of each type that the journal of a knowledge base stores.
+func Events() []Event {
+	return []Event{
+		&AccessRuleSet{}, &AccessRuleDeleted{}, &DocumentAccessChanged{},
+		&DocumentSynced{},
+		&DocumentErasing{}, &Erasing{},
+		&Created{}, &Registered{}, &Imported{}, &Updated{}, &Placed{}, &DeleteRequested{}, &Deleted{}, &DocumentAdded{},
+		&DocumentUpdated{}, &DocumentStarted{}, &DocumentFetched{}, &DocumentUnchanged{}, &DocumentChunked{}, &DocumentIndexed{},
+		&DocumentPaused{}, &DocumentRetried{}, &DocumentFailed{}, &DocumentCancelled{}, &DocumentDeleteRequested{},
+		&DocumentDeleted{},
+		&FeedbackGiven{},
+		&GenerationBegun{}, &DocumentBuilt{}, &GenerationPaused{}, &GenerationResumed{}, &GenerationPromoted{},
+		&GenerationRolledBack{}, &GenerationEnded{}, &VectorsCollected{},
+		&SiteSet{}, &SiteRemoved{}, &SiteRunBegun{}, &SiteRunEnded{},
+		&TestQuestionsChanged{}, &TestRunRecorded{},
+		&StraysCollected{},
+		&VersionsExpired{},
+	}
 }

@@ -13,8 +13,7 @@ import (
 //
 // The state must follow from events alone, so what is held back here is in no snapshot either.
 //
-// Formats 1 and 2 are released, and frozen. New events and fields belong to format 3, until a
-// release freezes it too. The first new event or field after that starts the next format:
+// Released formats are frozen. The first new event or field after a release starts the next format:
 //   - Add its constant, and raise FormatNewest.
 //   - Add a PostgreSQL migration like 00017_format3.sql, and list it in formatFloors in
 //     storage/postgres. It locks earlier releases out when the upgrade is finished.
@@ -23,7 +22,7 @@ import (
 const (
 	FormatFirst  = 1 // of release 4e08b37
 	FormatSecond = 2 // of release 85d7d99
-	FormatThird  = 3 // not released
+	FormatThird  = 3 // of release 9e7922e8
 	FormatNewest = 3 // the one that this code writes
 )
 
@@ -33,8 +32,10 @@ var (
 	formatFirst string
 	//go:embed formats/2.txt
 	formatSecond string
+	//go:embed formats/3.txt
+	formatThird string
 
-	fieldsFirst, fieldsSecond = fieldsOf(formatFirst), fieldsOf(formatSecond)
+	releasedFormats = map[int]fieldSet{FormatFirst: fieldsOf(formatFirst), FormatSecond: fieldsOf(formatSecond), FormatThird: fieldsOf(formatThird)}
 )
 
 // fieldSet has each kind of event of a format, and "kind field" for each of its fields.
@@ -60,21 +61,20 @@ func Fit(format int, events []Event) error {
 		return nil
 	}
 	for _, e := range events {
-		dropContentDate(e)
+		if format < FormatThird {
+			dropContentDate(e)
+		}
+		if format < FormatSecond {
+			simplify(e)
+		}
 	}
-	if format >= FormatSecond {
-		return fieldsSecond.check(events)
-	}
-	for _, e := range events {
-		simplify(e)
-	}
-	return fieldsFirst.check(events)
+	return releasedFormats[max(format, FormatFirst)].check(events)
 }
 
 // check refuses events of a kind, or with a field, that the set lacks.
 func (s fieldSet) check(events []Event) error {
 	for _, e := range events {
-		kind, data, err := EncodeEvent(e)
+		data, err := json.Marshal(e)
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (s fieldSet) check(events []Event) error {
 		if err := json.Unmarshal(data, &fields); err != nil {
 			return err
 		}
-		if !s[kind] || !s.fit(kind+" ", fields) {
+		if kind := e.Type(); !s[kind] || !s.fit(kind+" ", fields) {
 			return UpgradeUnfinished()
 		}
 	}

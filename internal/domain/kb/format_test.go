@@ -2,11 +2,10 @@ package kb
 
 import (
 	"encoding/json"
-	"maps"
-	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // H3: while nodes of the first release may go on with a knowledge base, nothing is written that
@@ -19,8 +18,8 @@ func TestTheFirstFormatHasWhatTheFirstReleaseKnows_H3(t *testing.T) {
 		want  string // what is written, if it is not the event as it is
 	}{
 		"a model follows":         {event: &Created{UID: "u", Model: "m", Vectors: "v"}, fits: true, want: `{"uid":"u","config":{}}`},
-		"a setting that is new":   {event: &Created{UID: "u", Config: Config{Retrieval: RetrievalConfig{Rerank: ptr(true)}}}},
-		"one that is not":         {event: &Created{UID: "u", Config: Config{Retrieval: RetrievalConfig{TopN: ptr(3)}}}, fits: true},
+		"a setting that is new":   {event: &Created{UID: "u", Config: settings.Config{Retrieval: settings.RetrievalConfig{Rerank: new(true)}}}},
+		"one that is not":         {event: &Created{UID: "u", Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: new(3)}}}, fits: true},
 		"metadata of any name":    {event: &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"types": "x"}}, fits: true},
 		"metadata with types":     {event: &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"n": "1"}, Types: ValueTypes{"n": ValueNumber}}},
 		"a page is its origin":    {event: &DocumentAdded{ID: "d", Version: 1, Origin: source.URL, Source: source}, fits: true, want: `{"id":"d","version":1,"source":{"blob":"b","size":1,"sha256":"s","url":"https://example.com/"}}`},
@@ -29,14 +28,13 @@ func TestTheFirstFormatHasWhatTheFirstReleaseKnows_H3(t *testing.T) {
 		"a new name":              {event: &DocumentUpdated{ID: "d"}},
 		"another generation":      {event: &GenerationBegun{}},
 		"a text without warnings": {event: &DocumentIndexed{ID: "d", Version: 1, Content: Content{Title: "t"}}, fits: true},
-		"a key":                   {event: &KeyCreated{Key: APIKey{ID: "k", Grants: []Grant{{Role: "reader"}}}}, fits: true},
 	} {
 		as := c.event
 		err := Fit(FormatFirst, []Event{as})
 		if (err == nil) != c.fits || err != nil && !Is(err, ReasonUpgradeUnfinished) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, data, _ := EncodeEvent(as); c.want != "" && string(data) != c.want {
+		if data, _ := json.Marshal(as); c.want != "" && string(data) != c.want {
 			t.Errorf("%s: %s", name, data)
 		}
 		if err := Fit(FormatNewest, []Event{c.event}); err != nil {
@@ -63,7 +61,7 @@ func TestAddingInTheFirstFormatIsDecidedAsInTheFirstRelease_H3(t *testing.T) {
 		}
 	}
 	apply([]Event{&Created{UID: "u"}})
-	limits, _ := LimitsOf(TierEnterprise)
+	limits, _ := settings.LimitsOf(settings.TierEnterprise)
 	add := func(r AddRequest) Addition {
 		t.Helper()
 		r.Format, r.Now, r.NewID, r.Limits = FormatFirst, now, "new-"+r.Name, limits
@@ -92,27 +90,23 @@ func TestAddingInTheFirstFormatIsDecidedAsInTheFirstRelease_H3(t *testing.T) {
 	}
 }
 
-// Whoever adds a kind of event or a field finds here that nodes of the first release must not meet it.
-func TestFieldsOfTheFirstFormatNeverChange_H3(t *testing.T) {
-	kinds := make(map[string]bool)
-	for line := range strings.Lines(formatFirst) {
-		kind, fields, _ := strings.Cut(line, ":")
-		kinds[kind] = true
-		e := newEvent(kind)
-		if e == nil {
-			t.Errorf("%s is not known any more", kind)
-			continue
+// futureEvent is a released kind of event with a field that no released format has.
+type futureEvent struct {
+	DocumentUpdated
+	Groups []string `json:"groups,omitempty"`
+}
+
+// H3: once there is a later format, a released one takes its own events and refuses new fields.
+func TestAReleasedFormatRefusesNewFields_H3(t *testing.T) {
+	for format := FormatSecond; format <= len(releasedFormats); format++ {
+		e := &futureEvent{DocumentUpdated: DocumentUpdated{ID: "d"}}
+		typed := &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"n": "1"}, Types: ValueTypes{"n": ValueNumber}}
+		if err := releasedFormats[format].check([]Event{e, typed, &GenerationBegun{}}); err != nil {
+			t.Errorf("events of format %d: %v", format, err)
 		}
-		for field := range strings.FieldsSeq(fields) {
-			name, _, _ := strings.Cut(field, ".")
-			d := json.NewDecoder(strings.NewReader(`{"` + name + `":null}`))
-			d.DisallowUnknownFields()
-			if err := d.Decode(newEvent(kind)); err != nil {
-				t.Errorf("%s has no %s any more: %v", kind, name, err)
-			}
+		e.Groups = []string{"staff"}
+		if err := releasedFormats[format].check([]Event{e}); !Is(err, ReasonUpgradeUnfinished) {
+			t.Errorf("a new field in format %d: %v", format, err)
 		}
-	}
-	if len(kinds) != 36 {
-		t.Errorf("%d kinds: %v", len(kinds), slices.Sorted(maps.Keys(kinds)))
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Generation is an index version: an embedding model, chunking settings and a vector store. One
@@ -19,14 +21,14 @@ type Generation struct {
 	// Vectors names the external vector store, or is "" if vectors are stored with the chunks.
 	Vectors string `json:"vectors,omitempty"`
 	// Chunking is the setting with which all documents were rechunked; nil keeps their chunks.
-	Chunking *ChunkingConfig `json:"chunking,omitempty"`
-	Hold     bool            `json:"hold,omitempty"`   // requires manual promotion
-	Paused   bool            `json:"paused,omitempty"` // the build is paused
-	Begun    time.Time       `json:"begun,omitzero"`
-	Promoted time.Time       `json:"promoted,omitzero"` // when it last began to serve
-	Until    time.Time       `json:"until,omitzero"`    // end of the rollback window of a previous generation
-	Kept     []KeptChunks    `json:"kept,omitempty"`    // the first documents that could not be rechunked
-	KeptMore int             `json:"kept_more,omitempty"`
+	Chunking *settings.ChunkingConfig `json:"chunking,omitempty"`
+	Hold     bool                     `json:"hold,omitempty"`   // requires manual promotion
+	Paused   bool                     `json:"paused,omitempty"` // the build is paused
+	Begun    time.Time                `json:"begun,omitzero"`
+	Promoted time.Time                `json:"promoted,omitzero"` // when it last began to serve
+	Until    time.Time                `json:"until,omitzero"`    // end of the rollback window of a previous generation
+	Kept     []KeptChunks             `json:"kept,omitempty"`    // the first documents that could not be rechunked
+	KeptMore int                      `json:"kept_more,omitempty"`
 }
 
 // KeptChunks names a document that could not be rechunked and keeps its chunks.

@@ -57,17 +57,6 @@ func (*GenerationRolledBack) Type() string { return "generation.rolled_back" }
 func (*GenerationEnded) Type() string      { return "generation.ended" }
 func (*VectorsCollected) Type() string     { return "generation.collected" }
 
-// newGenerationEvent makes an empty event of a stored type; nil for an unknown one.
-func newGenerationEvent(typ string) Event {
-	for _, e := range []Event{&GenerationBegun{}, &DocumentBuilt{}, &GenerationPaused{}, &GenerationResumed{},
-		&GenerationPromoted{}, &GenerationRolledBack{}, &GenerationEnded{}, &VectorsCollected{}, &StraysCollected{}} {
-		if e.Type() == typ {
-			return e
-		}
-	}
-	return nil
-}
-
 // AffectsManyDocuments reports whether an event can change any number of documents.
 func AffectsManyDocuments(e Event) bool {
 	switch e.(type) {

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // generation draws what somebody may decide of generations.
@@ -15,7 +16,7 @@ func (m *machine) generation(t *rapid.T) {
 	case 0, 1, 2:
 		target := 30
 		m.decided(m.k.Rebuild(kb.Generation{Model: rapid.SampledFrom([]string{"m", "n", "o"}).Draw(t, "model"), Hold: rapid.Bool().Draw(t, "hold"),
-			Chunking: rapid.SampledFrom([]*kb.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking")}, "m"))
+			Chunking: rapid.SampledFrom([]*settings.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking")}, "m"))
 		if !rapid.Bool().Draw(t, "all the way") {
 			return
 		}
@@ -143,7 +144,7 @@ func TestRechunkingDoesNotBringBackARejectedModel_N1(t *testing.T) {
 		w := active(t)
 		w.do(w.k.Rebuild(kb.Generation{Model: "n"}, "m"))
 		reject(w)
-		w.do(w.k.Rebuild(kb.Generation{Model: "m", Chunking: &kb.ChunkingConfig{}}, "m"))
+		w.do(w.k.Rebuild(kb.Generation{Model: "m", Chunking: &settings.ChunkingConfig{}}, "m"))
 		if w.do(w.k.CancelBuild(true)); w.k.Declined() != "n" {
 			t.Errorf("%s: the declined model is %q", name, w.k.Declined())
 		}

@@ -10,7 +10,7 @@ const (
 
 func checkIdle(d time.Duration) error {
 	if d != 0 && (d < MinIdle || d > MaxIdle) {
-		return invalidField("expire_after_idle", "must be between 1 minute and 100 years")
+		return InvalidField("expire_after_idle", "must be between 1 minute and 100 years")
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Phase is the lifecycle state of a knowledge base.
@@ -25,7 +27,7 @@ type KB struct {
 	uid           string
 	name          string
 	descr         string
-	config        Config
+	config        settings.Config
 	configVersion int64  // rises with each Updated
 	workspace     string // "": DefaultWorkspace
 	labels        map[string]string
@@ -92,7 +94,7 @@ func (k *KB) Description() string { return k.descr }
 func (k *KB) Labels() map[string]string { return k.labels }
 
 // Config is the knowledge base's own layer of settings.
-func (k *KB) Config() Config { return k.config }
+func (k *KB) Config() settings.Config { return k.config }
 
 // ConfigVersion rises with each change of name, description or settings; 1 at creation.
 func (k *KB) ConfigVersion() int64 { return k.configVersion }
@@ -318,3 +320,9 @@ func (k *KB) ResetTo(revision int64) {
 	k.clear()
 	k.revision = revision
 }
+
+// RestoreMarker is [Created.Importing] of a knowledge base that is being restored from a backup.
+const RestoreMarker = "backup"
+
+// Restoring reports whether the journal ends within a restore from a backup.
+func (k *KB) Restoring() bool { return k.Importing() && k.importing == RestoreMarker }

@@ -6,28 +6,30 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 func TestTiersAllowExactlyWhatTheTableSays_B4(t *testing.T) {
-	for tier, want := range map[kb.Tier]kb.Limits{
-		kb.TierStarter: {ConcurrentProcessing: 5, DocumentsPerKB: 1_000, StorageBytes: 10_000_000_000,
+	for tier, want := range map[settings.Tier]settings.Limits{
+		settings.TierStarter: {ConcurrentProcessing: 5, DocumentsPerKB: 1_000, StorageBytes: 10_000_000_000,
 			APICallsPerHour: 1_000, VectorOperationsPerMinute: 100, FileBytes: 64 << 20},
-		kb.TierProfessional: {ConcurrentProcessing: 20, DocumentsPerKB: 10_000, StorageBytes: 100_000_000_000,
+		settings.TierProfessional: {ConcurrentProcessing: 20, DocumentsPerKB: 10_000, StorageBytes: 100_000_000_000,
 			APICallsPerHour: 10_000, VectorOperationsPerMinute: 500, FileBytes: 512 << 20},
-		kb.TierEnterprise: {ConcurrentProcessing: 100, DocumentsPerKB: 100_000, StorageBytes: 1_000_000_000_000,
+		settings.TierEnterprise: {ConcurrentProcessing: 100, DocumentsPerKB: 100_000, StorageBytes: 1_000_000_000_000,
 			APICallsPerHour: 100_000, VectorOperationsPerMinute: 2_000, FileBytes: 512 << 20},
 	} {
-		if got, ok := kb.LimitsOf(tier); !ok || got != want {
+		if got, ok := settings.LimitsOf(tier); !ok || got != want {
 			t.Errorf("%s: %+v, wanted %+v", tier, got, want)
 		}
-		if got := kb.NewTenant("acme", tier).Limits(); got != want {
+		if got := tenant.New("acme", tier).Limits(); got != want {
 			t.Errorf("tenant of tier %s: %+v", tier, got)
 		}
 	}
-	if got, ok := kb.LimitsOf("gold"); ok || got != (kb.Limits{}) {
+	if got, ok := settings.LimitsOf("gold"); ok || got != (settings.Limits{}) {
 		t.Errorf("an unknown tier has limits %+v", got)
 	}
-	if got := kb.NewTenant("acme", "gold").Limits(); got.DocumentsPerKB != 1_000 {
+	if got := tenant.New("acme", "gold").Limits(); got.DocumentsPerKB != 1_000 {
 		t.Errorf("a tenant of an unknown tier may hold %d documents", got.DocumentsPerKB)
 	}
 }
@@ -50,8 +52,8 @@ func filled(t *testing.T, n int64) *world {
 }
 
 func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
-	for _, tier := range []kb.Tier{kb.TierStarter, kb.TierProfessional, kb.TierEnterprise} {
-		limits, _ := kb.LimitsOf(tier)
+	for _, tier := range []settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise} {
+		limits, _ := settings.LimitsOf(tier)
 		w := filled(t, limits.DocumentsPerKB-1)
 		w.add(kb.AddRequest{ID: "last", Limits: limits})
 		_, err := w.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
@@ -76,8 +78,8 @@ func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 }
 
 func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
-	for _, tier := range []kb.Tier{kb.TierStarter, kb.TierProfessional, kb.TierEnterprise} {
-		limits, _ := kb.LimitsOf(tier)
+	for _, tier := range []settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise} {
+		limits, _ := settings.LimitsOf(tier)
 		w := active(t)
 		w.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: limits.StorageBytes - 10}, Limits: limits})
 		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b", Size: 10}, Limits: limits})
@@ -98,7 +100,7 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 
 func TestTheBytesOfAURLAreCheckedWhenTheyAreKnown_B4_C2(t *testing.T) {
 	w := active(t)
-	limits := kb.Limits{DocumentsPerKB: 10, StorageBytes: 100}
+	limits := settings.Limits{DocumentsPerKB: 10, StorageBytes: 100}
 	w.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: 60}, Limits: limits})
 	w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/"}, Limits: limits})
 	if err := w.k.CheckStorage("page", 40, limits, nil); err != nil {

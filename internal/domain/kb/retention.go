@@ -33,11 +33,11 @@ const (
 func (r Retention) Validate() error {
 	switch {
 	case r.From > FromLastVersion:
-		return invalidField("retention.from", "must be creation or last version")
+		return InvalidField("retention.from", "must be creation or last version")
 	case r.MaxAge == 0 && r.From == 0:
 		return nil
 	case r.MaxAge < MinRetention || r.MaxAge > MaxRetention:
-		return invalidField("retention.max_age", "must be between 1 second and 100 years")
+		return InvalidField("retention.max_age", "must be between 1 second and 100 years")
 	}
 	return nil
 }

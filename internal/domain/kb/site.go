@@ -117,11 +117,11 @@ func (s *Site) check() error {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != "":
 		return Errorf(CodeInvalidArgument, ReasonURLNotValid, "the site URL must use http or https, include a host, and contain no credentials or fragment")
 	case s.ID != "" && !ValidSlug(s.ID):
-		return invalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
+		return InvalidField("site_id", "must be 1 to 63 lower-case letters, digits and hyphens")
 	case s.Pages < 0 || s.Pages > MaxSitePages:
-		return invalidField("site.max_pages", "must be between 0 and 100000")
+		return InvalidField("site.max_pages", "must be between 0 and 100000")
 	case s.Every != 0 && (s.Every < MinSiteInterval || s.Every > MaxSiteInterval):
-		return invalidField("site.interval", "must be between 1 minute and 1 year")
+		return InvalidField("site.interval", "must be between 1 minute and 1 year")
 	}
 	return nil
 }

@@ -39,18 +39,3 @@ func (*SiteSet) Type() string      { return "site.set" }
 func (*SiteRemoved) Type() string  { return "site.removed" }
 func (*SiteRunBegun) Type() string { return "site.run_begun" }
 func (*SiteRunEnded) Type() string { return "site.run_ended" }
-
-// newSiteEvent makes an empty event of a stored type; nil for an unknown one.
-func newSiteEvent(typ string) Event {
-	switch typ {
-	case "site.set":
-		return &SiteSet{}
-	case "site.removed":
-		return &SiteRemoved{}
-	case "site.run_begun":
-		return &SiteRunBegun{}
-	case "site.run_ended":
-		return &SiteRunEnded{}
-	}
-	return nil
-}

@@ -5,32 +5,34 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // image is the stored form of a knowledge base's state.
 type image struct {
-	Format        int          `json:"format"`
-	Phase         Phase        `json:"phase"`
-	UID           string       `json:"uid,omitempty"`
-	DisplayName   string       `json:"display_name,omitempty"`
-	Description   string       `json:"description,omitempty"`
-	Config        Config       `json:"config,omitzero"`
-	ConfigVersion int64        `json:"config_version,omitempty"`
-	Workspace     string       `json:"workspace,omitempty"`
-	Retention     Retention    `json:"retention,omitzero"`
-	Listed        bool         `json:"listed,omitempty"`
-	Revision      int64        `json:"revision"`
-	FirstSeq      int64        `json:"first_seq,omitempty"`
-	Importing     string       `json:"importing,omitempty"`
-	Model         string       `json:"model,omitempty"`       // model of the serving generation
-	Generations   *generations `json:"generations,omitempty"` // nil if only the first generation ever existed
-	Erasure       *Erasure     `json:"erasure,omitempty"`
-	Created       time.Time    `json:"created,omitzero"`
-	Updated       time.Time    `json:"updated,omitzero"`
-	Changed       time.Time    `json:"changed,omitzero"`
-	Origins       bool         `json:"origins,omitempty"` // documents include their origin; false in the first release
-	Sites         []*Site      `json:"sites,omitempty"`
-	Filling       InitialLoad  `json:"filling,omitzero"`
+	Format        int             `json:"format"`
+	Phase         Phase           `json:"phase"`
+	UID           string          `json:"uid,omitempty"`
+	DisplayName   string          `json:"display_name,omitempty"`
+	Description   string          `json:"description,omitempty"`
+	Config        settings.Config `json:"config,omitzero"`
+	ConfigVersion int64           `json:"config_version,omitempty"`
+	Workspace     string          `json:"workspace,omitempty"`
+	Retention     Retention       `json:"retention,omitzero"`
+	Listed        bool            `json:"listed,omitempty"`
+	Revision      int64           `json:"revision"`
+	FirstSeq      int64           `json:"first_seq,omitempty"`
+	Importing     string          `json:"importing,omitempty"`
+	Model         string          `json:"model,omitempty"`       // model of the serving generation
+	Generations   *generations    `json:"generations,omitempty"` // nil if only the first generation ever existed
+	Erasure       *Erasure        `json:"erasure,omitempty"`
+	Created       time.Time       `json:"created,omitzero"`
+	Updated       time.Time       `json:"updated,omitzero"`
+	Changed       time.Time       `json:"changed,omitzero"`
+	Origins       bool            `json:"origins,omitempty"` // documents include their origin; false in the first release
+	Sites         []*Site         `json:"sites,omitempty"`
+	Filling       InitialLoad     `json:"filling,omitzero"`
 
 	Labels   map[string]string `json:"labels,omitempty"`
 	Idle     time.Duration     `json:"idle,omitempty"`

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Limits of a knowledge base's test set.
@@ -36,15 +38,15 @@ type TestScore struct {
 
 // TestRun is an evaluation of the test questions at one revision with one configuration.
 type TestRun struct {
-	Number        int             `json:"number"`
-	Label         string          `json:"label,omitempty"`
-	Revision      int64           `json:"revision"` // see [KB.ContentRevision]
-	Retrieval     RetrievalConfig `json:"retrieval"`
-	Model         string          `json:"model,omitempty"`
-	QuestionsHash string          `json:"questions_hash"`
-	Score         TestScore       `json:"score"`
-	Fallbacks     int             `json:"fallbacks,omitempty"`
-	Unsettled     bool            `json:"unsettled,omitempty"`
+	Number        int                      `json:"number"`
+	Label         string                   `json:"label,omitempty"`
+	Revision      int64                    `json:"revision"` // see [KB.ContentRevision]
+	Retrieval     settings.RetrievalConfig `json:"retrieval"`
+	Model         string                   `json:"model,omitempty"`
+	QuestionsHash string                   `json:"questions_hash"`
+	Score         TestScore                `json:"score"`
+	Fallbacks     int                      `json:"fallbacks,omitempty"`
+	Unsettled     bool                     `json:"unsettled,omitempty"`
 }
 
 // TestResult is the rank of a question's answer, from 1; 0 when it was not found.

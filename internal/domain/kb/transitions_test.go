@@ -9,10 +9,11 @@ import (
 	"pgregory.net/rapid"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // few limits, so that random sequences meet them.
-var few = kb.Limits{DocumentsPerKB: 4, StorageBytes: 100}
+var few = settings.Limits{DocumentsPerKB: 4, StorageBytes: 100}
 
 // patience is short, so that random sequences exhaust it.
 var patience = kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Minute}
@@ -137,7 +138,7 @@ func (m *machine) try(t *rapid.T, command func(id string) ([]kb.Event, error)) {
 func (m *machine) create(t *rapid.T) {
 	top := rapid.IntRange(1, 100).Draw(t, "top_n")
 	was := m.k.Phase()
-	m.decided(m.k.Create(m.fresh("uid"), kb.Patch{DisplayName: "name", Config: kb.Config{Retrieval: kb.RetrievalConfig{TopN: &top}}}))
+	m.decided(m.k.Create(m.fresh("uid"), kb.Patch{DisplayName: "name", Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}}}))
 	if was == kb.PhaseNone {
 		m.apply(&kb.Registered{})
 	}
@@ -393,7 +394,7 @@ func (m *machine) runFailed(t *rapid.T) {
 
 func (m *machine) reprocess(t *rapid.T) {
 	target := 50
-	m.decided(m.k.Reprocess(m.pick(t).ID, rapid.SampledFrom([]*kb.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking")))
+	m.decided(m.k.Reprocess(m.pick(t).ID, rapid.SampledFrom([]*settings.ChunkingConfig{nil, {TargetWords: &target}}).Draw(t, "chunking")))
 }
 
 func (m *machine) documentDeleted(t *rapid.T) {
@@ -411,7 +412,7 @@ func (m *machine) update(t *rapid.T) {
 	etag := rapid.SampledFrom([]string{"", m.k.Etag(), "old"}).Draw(t, "etag")
 	path := rapid.SampledFrom([]string{"display_name", "config", "config.retrieval.top_n", "retention", "retention", "etag"}).Draw(t, "path")
 	m.apply(m.k.Expire(m.now, 1000)...) // what is over is over, whatever the retention is next
-	m.decided(m.k.Update(etag, kb.Patch{DisplayName: m.fresh("name"), Config: kb.Config{Retrieval: kb.RetrievalConfig{TopN: &top}},
+	m.decided(m.k.Update(etag, kb.Patch{DisplayName: m.fresh("name"), Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
 		Retention: rapid.SampledFrom([]kb.Retention{{}, {MaxAge: 20 * time.Second}, {MaxAge: time.Minute, From: kb.FromLastVersion},
 			{MaxAge: time.Millisecond}}).Draw(t, "retention")}, []string{path}))
 }

@@ -61,7 +61,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		return checkMetadata("document."+path, r.Metadata)
 	case "expire_time":
 		if !r.ExpireAt.IsZero() && !r.ExpireAt.After(r.Now) {
-			return invalidField("document.expire_time", "must be in the future")
+			return InvalidField("document.expire_time", "must be in the future")
 		}
 		is.ExpireAt = r.ExpireAt
 	case "document_time":
@@ -99,7 +99,7 @@ func typesKept(d *Document, metadata map[string]string) ValueTypes {
 
 func checkMetadata(field string, metadata map[string]string) error {
 	if len(metadata) > MaxMetadata {
-		return invalidField(field, "must have at most 64 values, including typed_metadata")
+		return InvalidField(field, "must have at most 64 values, including typed_metadata")
 	}
 	return nil
 }

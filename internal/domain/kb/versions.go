@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // MaxFormerVersions limits the previous versions per document, because all are held in memory.
@@ -33,9 +35,9 @@ type FormerVersion struct {
 
 // Input is the source and settings that a version is built from.
 type Input struct {
-	Source    Source          `json:"source"`
-	MediaType string          `json:"media_type,omitempty"`
-	Chunking  *ChunkingConfig `json:"chunking,omitempty"`
+	Source    Source                   `json:"source"`
+	MediaType string                   `json:"media_type,omitempty"`
+	Chunking  *settings.ChunkingConfig `json:"chunking,omitempty"`
 }
 
 func (d *Document) input() *Input {

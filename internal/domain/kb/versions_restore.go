@@ -103,5 +103,5 @@ func (d *Document) matchesContent(was *Document, input *Input) bool {
 	if d.State == StateFailed || d.State == StateCancelled {
 		return was.Live == d.Live && (input == nil || input.Source.Blob == d.Source.Blob)
 	}
-	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.MediaType == d.MediaType && input.Chunking.same(d.Chunking)
+	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.MediaType == d.MediaType && input.Chunking.Equal(d.Chunking)
 }

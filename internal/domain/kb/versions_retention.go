@@ -56,7 +56,7 @@ func (k *KB) CheckRevision(revision, newest int64) error {
 
 func checkKeepVersions(keep time.Duration) error {
 	if keep != 0 && (keep < MinRetention || keep > MaxRetention) {
-		return invalidField("keep_versions", "must be between 1 second and 100 years")
+		return InvalidField("keep_versions", "must be between 1 second and 100 years")
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 func (w *world) keepVersions() *world {
@@ -21,7 +22,7 @@ func (w *world) version(content string, to kb.DocumentState) int64 {
 }
 
 func TestAVersionThatIsKeptMakesNoRoomForTheNext_N3(t *testing.T) {
-	w, limits := active(t), kb.Limits{StorageBytes: 7}
+	w, limits := active(t), settings.Limits{StorageBytes: 7}
 	w.version("four", kb.StateReady)
 	if err := w.k.CheckStorage("a", 4, limits, nil); err != nil {
 		t.Errorf("without the setting: %v", err)

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // failer is what the helpers need of *testing.T and *rapid.T.
@@ -47,7 +49,7 @@ func newWorld(f failer) *world { return &world{failer: f, k: kb.New("docs"), now
 // active is a world whose knowledge base exists.
 func active(f failer) *world {
 	w := newWorld(f)
-	w.do(w.k.Create("uid-1", kb.Patch{DisplayName: "Docs", Description: "", Config: kb.Config{}}))
+	w.do(w.k.Create("uid-1", kb.Patch{DisplayName: "Docs", Description: "", Config: settings.Config{}}))
 	return w
 }
 
@@ -71,7 +73,7 @@ func (w *world) apply(events ...kb.Event) {
 	w.Helper()
 	for _, e := range events {
 		w.now = w.now.Add(time.Second)
-		typ, data, err := kb.EncodeEvent(e)
+		typ, data, err := event.Encode(e)
 		if err != nil {
 			w.Fatalf("encode: %v", err)
 		}
@@ -111,7 +113,7 @@ func (w *world) fold() *kb.KB {
 	w.Helper()
 	k := kb.New(w.k.ID())
 	for _, s := range w.journal {
-		e, err := kb.DecodeEvent(s.typ, s.data)
+		e, err := event.Decode(s.typ, s.data)
 		if err != nil {
 			w.Fatalf("decode: %v", err)
 		}
@@ -172,7 +174,7 @@ func observe(f failer, k *kb.KB, sources []kb.Source) string {
 	return b.String()
 }
 
-var unlimited = kb.Limits{DocumentsPerKB: 1 << 40, StorageBytes: 1 << 40}
+var unlimited = settings.Limits{DocumentsPerKB: 1 << 40, StorageBytes: 1 << 40}
 
 // image is a value's JSON, for comparing.
 func image(f failer, v any) string {
@@ -192,7 +194,7 @@ func inline(w *world, content string) kb.Source {
 // add puts a document in, and must succeed.
 func (w *world) add(r kb.AddRequest) *kb.Document {
 	w.Helper()
-	if r.Limits == (kb.Limits{}) {
+	if r.Limits == (settings.Limits{}) {
 		r.Limits = unlimited
 	}
 	r.NewID = w.fresh("doc")

@@ -1,4 +1,4 @@
-package kb_test
+package tenant_test
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // holder is who uses an allotment, with all it can go through: it moves, and its
@@ -20,7 +20,7 @@ type holder struct {
 }
 
 type word struct {
-	kb.AllotmentRequest
+	tenant.AllotmentRequest
 	need int64
 }
 
@@ -28,8 +28,8 @@ type word struct {
 type division struct {
 	t       *rapid.T
 	limit   int64
-	g       *kb.Allotments
-	durable map[string]kb.Allotment
+	g       *tenant.Allotments
+	durable map[string]tenant.Allotment
 	holders map[string]*holder
 	network []word
 }
@@ -38,7 +38,7 @@ func (d *division) word(id string, need int64) word {
 	h := d.holders[id]
 	h.seq++
 	h.waits = h.epoch<<24 | h.seq
-	w := word{kb.AllotmentRequest{Holder: id, Version: h.waits, Held: -1, Used: h.used}, need}
+	w := word{tenant.AllotmentRequest{Holder: id, Version: h.waits, Held: -1, Used: h.used}, need}
 	if h.known {
 		w.Held = h.held
 	}
@@ -61,7 +61,7 @@ func (d *division) deliver(w word, heard bool) {
 
 // crash loses the owner's memory.
 func (d *division) crash() {
-	d.g = kb.NewAllotments()
+	d.g = tenant.NewAllotments()
 	for id, a := range d.durable {
 		d.g.Load(id, a.Version, a.Value)
 	}
@@ -91,7 +91,7 @@ func TestAllotmentsNeverExceedTheLimit_B4(t *testing.T) {
 }
 
 func allotmentSchedule(t *rapid.T) {
-	d := &division{t: t, limit: 20, g: kb.NewAllotments(), durable: make(map[string]kb.Allotment), holders: make(map[string]*holder)}
+	d := &division{t: t, limit: 20, g: tenant.NewAllotments(), durable: make(map[string]tenant.Allotment), holders: make(map[string]*holder)}
 	for i := range 2 {
 		d.holders[fmt.Sprint("kb", i)] = &holder{epoch: 1}
 	}
@@ -153,7 +153,7 @@ func TestSharesGiveNobodyMoreThanItWishesAndWasteNothing_B4(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(0, 50).Draw(t, "limit")
 		wishes := rapid.SliceOfN(rapid.Int64Range(0, 30), 1, 8).Draw(t, "wishes")
-		got, sum, asked := kb.FairShares(limit, wishes), int64(0), int64(0)
+		got, sum, asked := tenant.FairShares(limit, wishes), int64(0), int64(0)
 		for i := range got {
 			if got[i] < 0 || got[i] > wishes[i] {
 				t.Fatalf("%v of %v", got, wishes)

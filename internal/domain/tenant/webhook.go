@@ -1,10 +1,12 @@
-package kb
+package tenant
 
 import (
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (
@@ -78,23 +80,23 @@ func WebhookEventTypes() []string {
 // WebhookEventType maps a stored event type to its webhook event type, or to "" if it is not delivered.
 func WebhookEventType(stored string) string {
 	switch stored {
-	case (*Created)(nil).Type():
+	case (*kb.Created)(nil).Type():
 		return EventKBCreated
-	case (*Updated)(nil).Type():
+	case (*kb.Updated)(nil).Type():
 		return EventKBUpdated
 	case (*KBUnregistered)(nil).Type(): // a tenant event, because the knowledge base's journal is erased
 		return EventKBDeleted
-	case (*DocumentAdded)(nil).Type():
+	case (*kb.DocumentAdded)(nil).Type():
 		return EventDocumentAdded
-	case (*DocumentUpdated)(nil).Type(), (*DocumentAccessChanged)(nil).Type():
+	case (*kb.DocumentUpdated)(nil).Type(), (*kb.DocumentAccessChanged)(nil).Type():
 		return EventDocumentUpdated
-	case (*DocumentIndexed)(nil).Type(), (*DocumentUnchanged)(nil).Type():
+	case (*kb.DocumentIndexed)(nil).Type(), (*kb.DocumentUnchanged)(nil).Type():
 		return EventDocumentReady
-	case (*DocumentFailed)(nil).Type():
+	case (*kb.DocumentFailed)(nil).Type():
 		return EventDocumentFailed
-	case (*DocumentCancelled)(nil).Type():
+	case (*kb.DocumentCancelled)(nil).Type():
 		return EventDocumentCancelled
-	case (*DocumentDeleteRequested)(nil).Type(): // the document is invisible from this event on
+	case (*kb.DocumentDeleteRequested)(nil).Type(): // the document is invisible from this event on
 		return EventDocumentDeleted
 	}
 	return ""
@@ -106,7 +108,7 @@ func webhookID(w Webhook) string { return w.ID }
 func (t *Tenant) Webhook(id string) (Webhook, error) {
 	at, found := searchByID(t.webhooks, id, webhookID)
 	if !found {
-		return Webhook{}, Errorf(CodeNotFound, ReasonWebhookNotFound, "webhook %q does not exist", id).With("webhook", id)
+		return Webhook{}, kb.Errorf(kb.CodeNotFound, kb.ReasonWebhookNotFound, "webhook %q does not exist", id).With("webhook", id)
 	}
 	return t.webhooks[at], nil
 }
@@ -115,17 +117,17 @@ func (t *Tenant) Webhook(id string) (Webhook, error) {
 func (t *Tenant) Webhooks() []Webhook { return slices.Clone(t.webhooks) }
 
 // CreateWebhook decides a new webhook. The caller has validated its URL.
-func (t *Tenant) CreateWebhook(w Webhook) ([]Event, error) {
+func (t *Tenant) CreateWebhook(w Webhook) ([]kb.Event, error) {
 	if err := w.check(); err != nil {
 		return nil, err
 	}
 	if _, err := t.Webhook(w.ID); err == nil {
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "the generated webhook id is already in use; retry the request")
+		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the generated webhook id is already in use; retry the request")
 	}
 	if len(t.webhooks) >= maxWebhooks {
 		return nil, tooMany("webhooks", maxWebhooks)
 	}
-	return []Event{&WebhookSet{Webhook: w}}, nil
+	return []kb.Event{&WebhookSet{Webhook: w}}, nil
 }
 
 func (w *Webhook) check() error {
@@ -135,8 +137,8 @@ func (w *Webhook) check() error {
 		}
 	}
 	for _, id := range w.KnowledgeBases {
-		if !ValidID(id) {
-			return invalidField("webhook.knowledge_bases", "contains "+strconv.Quote(id)+", which is not a valid knowledge base id")
+		if !kb.ValidID(id) {
+			return kb.InvalidField("webhook.knowledge_bases", "contains "+strconv.Quote(id)+", which is not a valid knowledge base id")
 		}
 	}
 	return nil
@@ -145,13 +147,13 @@ func (w *Webhook) check() error {
 // CheckEventType refuses a field with a type that webhooks do not know.
 func CheckEventType(field, typ string) error {
 	if !slices.Contains(WebhookEventTypes(), typ) {
-		return invalidField(field, "contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "))
+		return kb.InvalidField(field, "contains "+strconv.Quote(typ)+", which is not one of "+strings.Join(WebhookEventTypes(), ", "))
 	}
 	return nil
 }
 
 // UpdateWebhook decides a change; no events when nothing changes. edit gets a copy.
-func (t *Tenant) UpdateWebhook(id string, edit func(*Webhook)) ([]Event, error) {
+func (t *Tenant) UpdateWebhook(id string, edit func(*Webhook)) ([]kb.Event, error) {
 	was, err := t.Webhook(id)
 	if err != nil {
 		return nil, err
@@ -165,7 +167,7 @@ func (t *Tenant) UpdateWebhook(id string, edit func(*Webhook)) ([]Event, error) 
 		slices.Equal(w.KnowledgeBases, was.KnowledgeBases) && w.Disabled == was.Disabled {
 		return nil, nil
 	}
-	return []Event{&WebhookSet{Webhook: w}}, nil
+	return []kb.Event{&WebhookSet{Webhook: w}}, nil
 }
 
 // Disable disables the webhook for the given reason. An empty reason enables it again.
@@ -180,7 +182,7 @@ func (w *Webhook) Disable(why string, now time.Time) {
 }
 
 // RotateWebhook decides a new secret. Previous secrets stay valid for at most keep.
-func (t *Tenant) RotateWebhook(id string, salt []byte, keep time.Duration, now time.Time) ([]Event, error) {
+func (t *Tenant) RotateWebhook(id string, salt []byte, keep time.Duration, now time.Time) ([]kb.Event, error) {
 	w, err := t.Webhook(id)
 	if err != nil {
 		return nil, err
@@ -195,7 +197,7 @@ func (t *Tenant) RotateWebhook(id string, salt []byte, keep time.Duration, now t
 		}
 	}
 	w.Secrets = secrets
-	return []Event{&WebhookSet{Webhook: w}}, nil
+	return []kb.Event{&WebhookSet{Webhook: w}}, nil
 }
 
 // Salts returns the salts of the secrets that are valid at now.
@@ -210,15 +212,15 @@ func (w *Webhook) Salts(now time.Time) [][]byte {
 }
 
 // DeleteWebhook decides to delete a webhook. It returns no events for an unknown one.
-func (t *Tenant) DeleteWebhook(id string) []Event {
+func (t *Tenant) DeleteWebhook(id string) []kb.Event {
 	if _, err := t.Webhook(id); err != nil {
 		return nil
 	}
-	return []Event{&WebhookRemoved{ID: id}}
+	return []kb.Event{&WebhookRemoved{ID: id}}
 }
 
 // applyWebhooks applies a webhook event. It returns false for any other event.
-func (t *Tenant) applyWebhooks(e Event) bool {
+func (t *Tenant) applyWebhooks(e kb.Event) bool {
 	switch e := e.(type) {
 	case *WebhookSet:
 		t.webhooks = put(t.webhooks, e.Webhook, webhookID)

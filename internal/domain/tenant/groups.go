@@ -1,9 +1,11 @@
-package kb
+package tenant
 
 import (
 	"maps"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Limits of a tenant's group directory, which is held in the grain's memory.
@@ -44,7 +46,7 @@ func (d *directory) apply(id string, add, remove []string) {
 	if d.members == nil {
 		d.members, d.groupsOf = make(map[string][]string), make(map[string][]string)
 	}
-	group := GroupPrefix + id
+	group := kb.GroupPrefix + id
 	for _, m := range add {
 		d.groupsOf[m] = append(d.groupsOf[m], group)
 	}
@@ -61,10 +63,13 @@ func (d *directory) apply(id string, add, remove []string) {
 
 // without returns a copy of list without the entries of a sorted list.
 func without(list, sorted []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return contains(sorted, s) })
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool {
+		_, found := slices.BinarySearch(sorted, s)
+		return found
+	})
 }
 
-func (t *Tenant) applyGroups(e Event) bool {
+func (t *Tenant) applyGroups(e kb.Event) bool {
 	switch e := e.(type) {
 	case *GroupChanged:
 		t.groups.apply(e.ID, e.Add, e.Remove)
@@ -79,16 +84,16 @@ func (t *Tenant) applyGroups(e Event) bool {
 
 // ChangeGroup decides to add and remove members. With replace, it removes all members that are not in add.
 // It returns no events if nothing changes.
-func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]Event, error) {
-	if !ValidPrincipalID(id) || strings.HasPrefix(id, GroupPrefix) {
-		return nil, invalidField("group", "must be an id of 1 to 256 bytes, without control characters and without the prefix "+GroupPrefix)
+func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]kb.Event, error) {
+	if !kb.ValidPrincipalID(id) || strings.HasPrefix(id, kb.GroupPrefix) {
+		return nil, kb.InvalidField("group", "must be an id of 1 to 256 bytes, without control characters and without the prefix "+kb.GroupPrefix)
 	}
-	add, remove = sortedSet(add), sortedSet(remove)
-	if err := checkPrincipals("members", slices.Concat(add, remove)); err != nil {
+	add, remove = slices.Compact(slices.Sorted(slices.Values(add))), slices.Compact(slices.Sorted(slices.Values(remove)))
+	if err := kb.CheckPrincipals("members", slices.Concat(add, remove)); err != nil {
 		return nil, err
 	}
 	if len(without(add, remove)) < len(add) {
-		return nil, invalidField("remove", "must not contain a member that is also added")
+		return nil, kb.InvalidField("remove", "must not contain a member that is also added")
 	}
 	members, exists := t.groups.members[id]
 	e := &GroupChanged{ID: id, Add: without(add, members), Remove: without(remove, without(remove, members))}
@@ -103,15 +108,15 @@ func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]E
 	case exists && len(e.Add)+len(e.Remove) == 0:
 		return nil, nil
 	}
-	return []Event{e}, nil
+	return []kb.Event{e}, nil
 }
 
 // DeleteGroup decides to delete a group. It returns no events for an unknown one.
-func (t *Tenant) DeleteGroup(id string) []Event {
+func (t *Tenant) DeleteGroup(id string) []kb.Event {
 	if _, exists := t.groups.members[id]; !exists {
 		return nil
 	}
-	return []Event{&GroupDeleted{ID: id}}
+	return []kb.Event{&GroupDeleted{ID: id}}
 }
 
 // GroupIDs returns up to limit ids that sort after the given one, and whether more follow.
@@ -128,7 +133,7 @@ func (t *Tenant) CountMembers(id string) int { return len(t.groups.members[id]) 
 func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more bool, err error) {
 	members, exists := t.groups.members[id]
 	if !exists {
-		return nil, false, Errorf(CodeNotFound, ReasonGroupNotFound, "group %q does not exist in the directory", id).With("group", id)
+		return nil, false, kb.Errorf(kb.CodeNotFound, kb.ReasonGroupNotFound, "group %q does not exist in the directory", id).With("group", id)
 	}
 	page, more = pageOf(members, after, limit, identity)
 	return page, more, nil
@@ -136,13 +141,13 @@ func (t *Tenant) GroupMembers(id, after string, limit int) (page []string, more 
 
 // HasGroups reports whether [Tenant.Expand] can add anything to a caller.
 func (t *Tenant) HasGroups() bool {
-	from, _ := slices.BinarySearchFunc(t.bindings, Binding{Subject: GroupPrefix}, compareBindings)
-	return t.groups.memberships > 0 || from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, GroupPrefix)
+	from, _ := slices.BinarySearchFunc(t.bindings, Binding{Subject: kb.GroupPrefix}, compareBindings)
+	return t.groups.memberships > 0 || from < len(t.bindings) && strings.HasPrefix(t.bindings[from].Subject, kb.GroupPrefix)
 }
 
 // Expand adds all groups that contain one of the principals, directly or through nested groups, which may form
 // cycles. It also returns the roles that are bound to any of the resulting groups.
-func (t *Tenant) Expand(principals []string) (Reader, []Grant) {
+func (t *Tenant) Expand(principals []string) (kb.Reader, []Grant) {
 	all := slices.Clone(principals)
 	seen := make(map[string]bool, len(all))
 	for _, p := range all {
@@ -155,7 +160,7 @@ func (t *Tenant) Expand(principals []string) (Reader, []Grant) {
 				seen[group], all = true, append(all, group)
 			}
 		}
-		if !strings.HasPrefix(all[i], GroupPrefix) {
+		if !strings.HasPrefix(all[i], kb.GroupPrefix) {
 			continue
 		}
 		for _, b := range t.Bindings(all[i]) {
@@ -164,5 +169,15 @@ func (t *Tenant) Expand(principals []string) (Reader, []Grant) {
 			}
 		}
 	}
-	return NewReader(all), grants
+	return kb.NewReader(all), grants
+}
+
+// dropConnectorGroups decides to delete the groups of a knowledge base's connectors.
+func (t *Tenant) dropConnectorGroups(kbID string) (events []kb.Event) {
+	for _, id := range slices.Sorted(maps.Keys(t.groups.members)) {
+		if strings.HasPrefix(id, kb.ConnectorGroups(kbID)) {
+			events = append(events, &GroupDeleted{ID: id})
+		}
+	}
+	return events
 }

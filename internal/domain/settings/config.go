@@ -1,4 +1,4 @@
-package kb
+package settings
 
 import (
 	"fmt"
@@ -42,8 +42,8 @@ type ChunkingConfig struct {
 	OverlapTokens *int `json:"overlap_tokens,omitempty"`
 }
 
-// same reports whether both set the same fields to the same values.
-func (c *ChunkingConfig) same(o *ChunkingConfig) bool {
+// Equal reports whether both set the same fields to the same values.
+func (c *ChunkingConfig) Equal(o *ChunkingConfig) bool {
 	if c == nil || o == nil {
 		return c == o
 	}
@@ -78,7 +78,7 @@ type RetrievalConfig struct {
 	PreferLatest        *bool    `json:"prefer_latest,omitempty"`
 }
 
-// WithoutNewDefaults unsets the settings of [FormatThird] that have their built-in values, so that
+// WithoutNewDefaults unsets the settings of storage format 3 that have their built-in values, so that
 // an earlier format can store the result.
 func (c RetrievalConfig) WithoutNewDefaults() RetrievalConfig {
 	d := BuiltIn("").Retrieval
@@ -201,10 +201,13 @@ func pick[T any](e *Effective, path string, dst *T, layers [4]*Config, get func(
 
 var modelPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}$`)
 
-// Validate checks one layer by itself against the ranges of the API. known
+// Violation names a setting that is invalid, and why.
+type Violation struct{ Field, Description string }
+
+// Violations checks one layer by itself against the ranges of the API. known
 // reports whether a model is offered; nil accepts every well-formed name.
-func (c Config) Validate(known func(model string) bool) error {
-	var v []FieldViolation
+func (c Config) Violations(known func(model string) bool) []Violation {
+	var v []Violation
 	v = checkRange(v, "config.chunking.target_words", c.Chunking.TargetWords, 20, 1000)
 	v = checkRange(v, "config.chunking.max_words", c.Chunking.MaxWords, 20, 2000)
 	v = checkRange(v, "config.chunking.overlap_sentences", c.Chunking.OverlapSentences, 0, 5)
@@ -220,44 +223,44 @@ func (c Config) Validate(known func(model string) bool) error {
 	v = checkRange(v, "config.retrieval.recency_half_life_days", c.Retrieval.RecencyHalfLifeDays, 1, 36500)
 	if s := c.Retrieval.Synonyms; s != nil {
 		if _, err := ParseSynonyms(*s); err != nil {
-			v = append(v, FieldViolation{"config.retrieval.synonyms", err.Error()})
+			v = append(v, Violation{"config.retrieval.synonyms", err.Error()})
 		}
 	}
 	if m := c.Embedding.Model; m != nil {
 		switch {
 		case !modelPattern.MatchString(*m):
-			v = append(v, FieldViolation{"config.embedding.model", "not a valid model id"})
+			v = append(v, Violation{"config.embedding.model", "not a valid model id"})
 		case known != nil && !known(*m):
-			v = append(v, FieldViolation{"config.embedding.model", fmt.Sprintf("model %q is not available on this server", *m)})
+			v = append(v, Violation{"config.embedding.model", fmt.Sprintf("model %q is not available on this server", *m)})
 		}
 	}
-	return configError(v)
+	return v
 }
 
-// ValidateEffective checks the constraints that depend on all layers.
-func (e Effective) ValidateEffective() error {
+// Violations checks the constraints that depend on all layers.
+func (e Effective) Violations() []Violation {
 	if e.MaxWords < e.TargetWords {
-		return configError([]FieldViolation{{"config.chunking.max_words",
-			fmt.Sprintf("max_words (%d) must not be less than target_words (%d)", e.MaxWords, e.TargetWords)}})
+		return []Violation{{"config.chunking.max_words",
+			fmt.Sprintf("max_words (%d) must not be less than target_words (%d)", e.MaxWords, e.TargetWords)}}
 	}
 	return nil
 }
 
-func configError(v []FieldViolation) error {
-	if len(v) == 0 {
-		return nil
-	}
-	e := Errorf(CodeInvalidArgument, ReasonConfigInvalid, "invalid configuration: %s: %s", v[0].Field, v[0].Description)
-	e.Fields = v
-	return e
-}
-
 // checkRange appends a violation when the value is set and outside [low, high]. NaN is outside.
-func checkRange[T ~int | ~uint8 | ~float64](v []FieldViolation, field string, value *T, low, high T) []FieldViolation {
+func checkRange[T ~int | ~uint8 | ~float64](v []Violation, field string, value *T, low, high T) []Violation {
 	if value == nil || (*value >= low && *value <= high) {
 		return v
 	}
-	return append(v, FieldViolation{field, fmt.Sprintf("%v is out of range: must be between %v and %v", *value, low, high)})
+	return append(v, Violation{field, fmt.Sprintf("%v is out of range: must be between %v and %v", *value, low, high)})
+}
+
+// CopyField copies the fields that an update mask path names from src. It returns false for an unknown path.
+func (c *Config) CopyField(path string, src *Config) bool {
+	set, ok := configFields[path]
+	if ok {
+		set(c, src)
+	}
+	return ok
 }
 
 // configFields are the paths an update mask may name, with what they copy.

@@ -1,32 +1,28 @@
-package kb
+package tenant
 
 import (
 	"maps"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
 )
-
-// RestoreMarker is [Created.Importing] of a knowledge base that is being restored from a backup.
-const RestoreMarker = "backup"
-
-// Restoring reports whether the journal ends within a restore from a backup.
-func (k *KB) Restoring() bool { return k.Importing() && k.importing == RestoreMarker }
 
 // RestoreFrom decides to give an empty tenant the settings and access of a tenant in a backup. Only
 // the API keys in keyIDs are restored. Webhooks are disabled. A suspension is restored, but a
 // pending deletion is not.
-func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]Event, error) {
+func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb.Event, error) {
 	switch {
-	case t.State() == TenantPurging:
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
-	case t.State() != TenantActive || len(t.kbs)+len(t.keys)+len(t.bindings)+len(t.workspaces)+len(t.webhooks)+len(t.groups.members) > 0:
-		return nil, Errorf(CodeAlreadyExists, ReasonTenantExists,
+	case t.State() == StatePurging:
+		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "tenant %q is being erased; retry later", t.id).After(time.Second)
+	case t.State() != StateActive || len(t.kbs)+len(t.keys)+len(t.bindings)+len(t.workspaces)+len(t.webhooks)+len(t.groups.members) > 0:
+		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonTenantExists,
 			"tenant %q already exists and is not empty; restore it under another name, or restore single knowledge bases", t.id).With("tenant", t.id)
 	}
 	spec := from.Spec()
-	events := []Event{&TenantCreated{DisplayName: spec.DisplayName, Tier: spec.Tier, Overrides: spec.Overrides}}
+	events := []kb.Event{&Created{DisplayName: spec.DisplayName, Tier: spec.Tier, Overrides: spec.Overrides}}
 	if from.version > 0 {
-		events = append(events, &TenantConfigured{Config: from.config, Version: t.version + 1})
+		events = append(events, &Configured{Config: from.config, Version: t.version + 1})
 	}
 	for _, w := range from.workspaces {
 		events = append(events, &WorkspaceSet{Workspace: w})
@@ -49,7 +45,7 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]Ev
 		events = append(events, &WebhookSet{Webhook: w})
 	}
 	if from.lifecycle.Suspended {
-		events = append(events, &TenantSuspended{Reason: from.lifecycle.Reason})
+		events = append(events, &Suspended{Reason: from.lifecycle.Reason})
 	}
 	return events, nil
 }

@@ -1,10 +1,12 @@
-package kb
+package tenant
 
 import (
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // File is a tenant's uploaded file, independent of any knowledge base. Their number is unbounded,
@@ -50,7 +52,7 @@ type (
 	}
 )
 
-// Type names; see [Event].
+// Type implements Event.
 func (*FileAdded) Type() string { return "tenant.file_added" }
 
 // Type implements Event.
@@ -66,7 +68,7 @@ func (*FilesDue) Type() string { return "tenant.files_due" }
 func ReadFile(data []byte) (File, error) {
 	var f File
 	if err := json.Unmarshal(data, &f); err != nil {
-		return File{}, fmt.Errorf("kb: decode a file: %w", err)
+		return File{}, fmt.Errorf("tenant: decode a file: %w", err)
 	}
 	return f, nil
 }
@@ -81,23 +83,23 @@ func (f File) Allows(principal string, grants []Grant, need Role) bool {
 }
 
 // NoFile returns the error for a file that does not exist or that the caller may not see.
-func NoFile(id string) *Error {
-	return Errorf(CodeNotFound, ReasonFileNotFound, "file %q does not exist", id).With("file", "files/"+id)
+func NoFile(id string) *kb.Error {
+	return kb.Errorf(kb.CodeNotFound, kb.ReasonFileNotFound, "file %q does not exist", id).With("file", "files/"+id)
 }
 
 // AddFile decides to add a file. The caller checks the storage quota.
-func (t *Tenant) AddFile(f File) ([]Event, error) {
+func (t *Tenant) AddFile(f File) ([]kb.Event, error) {
 	switch {
-	case !ValidDocumentID(f.ID):
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid file id", f.ID)
+	case !kb.ValidDocumentID(f.ID):
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%q is not a valid file id", f.ID)
 	case !f.Unexpired(f.Created):
-		return nil, invalidField("spec.expire_time", "must be in the future")
+		return nil, kb.InvalidField("spec.expire_time", "must be in the future")
 	}
-	return []Event{&FileAdded{f}}, nil
+	return []kb.Event{&FileAdded{f}}, nil
 }
 
 // DeleteFile decides the deletion of an existing file.
-func (t *Tenant) DeleteFile(f File, by string, at time.Time) Event {
+func (t *Tenant) DeleteFile(f File, by string, at time.Time) kb.Event {
 	return &FileDeleteRequested{DeletingFile{ID: f.ID, Blob: f.Blob, Size: f.Size, By: by, At: at, Expired: !f.Unexpired(at)}}
 }
 
@@ -113,7 +115,7 @@ func (t *Tenant) IsDeletingFile(id string) bool {
 func (t *Tenant) FilesDue() time.Time { return t.filesDue }
 
 // applyFile applies a file event. It returns false for any other event.
-func (t *Tenant) applyFile(seq int64, e Event) bool {
+func (t *Tenant) applyFile(seq int64, e kb.Event) bool {
 	switch e := e.(type) {
 	case *FileAdded:
 		if !e.ExpireAt.IsZero() && (t.filesDue.IsZero() || e.ExpireAt.Before(t.filesDue)) {
@@ -131,35 +133,4 @@ func (t *Tenant) applyFile(seq int64, e Event) bool {
 		return false
 	}
 	return true
-}
-
-// Stored returns the bytes that count against the knowledge base. A file's bytes count against the
-// tenant instead.
-func (s Source) Stored() int64 {
-	if s.File != "" {
-		return 0
-	}
-	return s.Size
-}
-
-// checkFileSource prevents replacing the content of a document created from a file. Such a
-// document is deleted with the file, which requires that it keeps the file's bytes.
-func (d *Document) checkFileSource(r *AddRequest) error {
-	switch {
-	case d.Source.File == "" || r.Source.File != "":
-		return nil
-	case r.Source.SHA256 == "" || r.Source.SHA256 != d.Source.SHA256:
-		return stateError(d, "was created from a file, so its content cannot be replaced; delete it first")
-	}
-	r.Source = d.Source
-	return nil
-}
-
-// DropFile decides the deletion of the document that is made of a file.
-func (k *KB) DropFile(id, by string, expired bool) []Event {
-	d := k.Document(id)
-	if k.phase != PhaseActive || d == nil || d.State == StateDeleting || d.Source.File != id {
-		return nil
-	}
-	return []Event{&DocumentDeleteRequested{ID: id, By: by, Expired: expired}}
 }

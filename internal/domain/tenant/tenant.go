@@ -1,4 +1,4 @@
-package kb
+package tenant
 
 import (
 	"cmp"
@@ -8,14 +8,17 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Tenant is the state of a tenant: the fold of its events. Not safe for concurrent use.
 type Tenant struct {
 	id        string
-	tier      Tier // default, unless an operator sets another
-	lifecycle tenantLifecycle
-	config    Config
+	tier      settings.Tier // default, unless an operator sets another
+	lifecycle lifecycle
+	config    settings.Config
 	version   int64
 	revision  int64
 	erased    int64     // revision of the last erasure; earlier events belong to a previous tenant
@@ -33,6 +36,9 @@ type Tenant struct {
 	filesDue      time.Time      // earliest time at which a file may expire
 }
 
+// maxTombstones is the number of unregistered entries whose list position is kept.
+const maxTombstones = 1000
+
 // KBEntry is a knowledge base in its tenant's list.
 type KBEntry struct {
 	ID          string    `json:"id"`
@@ -42,17 +48,17 @@ type KBEntry struct {
 	Created     time.Time `json:"created"`
 }
 
-// NewTenant returns the empty state of a tenant.
-func NewTenant(id string, tier Tier) *Tenant { return &Tenant{id: id, tier: tier} }
+// New returns the empty state of a tenant.
+func New(id string, tier settings.Tier) *Tenant { return &Tenant{id: id, tier: tier} }
 
 // ID is the tenant's id.
 func (t *Tenant) ID() string { return t.id }
 
 // Tier is the tenant's subscription.
-func (t *Tenant) Tier() Tier { return cmp.Or(t.lifecycle.Tier, t.tier) }
+func (t *Tenant) Tier() settings.Tier { return cmp.Or(t.lifecycle.Tier, t.tier) }
 
 // Config is the tenant's default configuration.
-func (t *Tenant) Config() Config { return t.config }
+func (t *Tenant) Config() settings.Config { return t.config }
 
 // ConfigVersion rises with each change of the default configuration; 0 = never set.
 func (t *Tenant) ConfigVersion() int64 { return t.version }
@@ -68,33 +74,33 @@ func (t *Tenant) Etag() string { return fmt.Sprintf("%s-%d-%d", t.id, t.version,
 
 // Limits returns the tier's limits with the operator's overrides applied. An unknown tier gets the
 // smallest limits.
-func (t *Tenant) Limits() Limits {
-	l, ok := LimitsOf(t.Tier())
+func (t *Tenant) Limits() settings.Limits {
+	l, ok := settings.LimitsOf(t.Tier())
 	if !ok {
-		l, _ = LimitsOf(TierStarter)
+		l, _ = settings.LimitsOf(settings.TierStarter)
 	}
-	return l.override(t.lifecycle.Overrides)
+	return l.Override(t.lifecycle.Overrides)
 }
 
 // Configure decides a new default configuration.
-func (t *Tenant) Configure(etag string, c Config) ([]Event, error) {
-	if err := checkEtag(etag, t.Etag()); err != nil {
+func (t *Tenant) Configure(etag string, c settings.Config) ([]kb.Event, error) {
+	if err := kb.CheckEtag(etag, t.Etag()); err != nil {
 		return nil, err
 	}
-	return []Event{&TenantConfigured{Config: c, Version: t.version + 1}}, nil
+	return []kb.Event{&Configured{Config: c, Version: t.version + 1}}, nil
 }
 
 // Register decides the listing of a knowledge base; no events when it is listed
 // under this display name and workspace.
-func (t *Tenant) Register(e KBEntry) []Event {
-	if at, listed := t.find(e.ID); listed && t.kbs[at].UID == e.UID && t.kbs[at].DisplayName == e.DisplayName && WorkspaceOr(t.kbs[at].Workspace) == WorkspaceOr(e.Workspace) {
+func (t *Tenant) Register(e KBEntry) []kb.Event {
+	if at, listed := t.find(e.ID); listed && t.kbs[at].UID == e.UID && t.kbs[at].DisplayName == e.DisplayName && kb.WorkspaceOr(t.kbs[at].Workspace) == kb.WorkspaceOr(e.Workspace) {
 		return nil
 	}
-	return []Event{&KBRegistered{ID: e.ID, UID: e.UID, DisplayName: e.DisplayName, Workspace: e.Workspace, Created: e.Created}}
+	return []kb.Event{&KBRegistered{ID: e.ID, UID: e.UID, DisplayName: e.DisplayName, Workspace: e.Workspace, Created: e.Created}}
 }
 
 // Unregister decides the end of a listing; no events when it is not listed.
-func (t *Tenant) Unregister(id, uid string) []Event {
+func (t *Tenant) Unregister(id, uid string) []kb.Event {
 	if at, listed := t.find(id); !listed || t.kbs[at].UID != uid || uid == "" {
 		return nil
 	}
@@ -183,12 +189,12 @@ func (t *Tenant) find(id string) (at int, listed bool) {
 }
 
 // Apply folds one event.
-func (t *Tenant) Apply(seq int64, e Event) error {
+func (t *Tenant) Apply(seq int64, e kb.Event) error {
 	if seq != t.revision+1 {
-		return fmt.Errorf("kb: tenant event %d (%s) after revision %d: the journal has a gap", seq, e.Type(), t.revision)
+		return fmt.Errorf("tenant: event %d (%s) after revision %d: the journal has a gap", seq, e.Type(), t.revision)
 	}
 	switch e := e.(type) {
-	case *TenantConfigured:
+	case *Configured:
 		t.config, t.version = e.Config, e.Version
 	case *KBRegistered:
 		t.put(KBEntry{ID: e.ID, UID: e.UID, DisplayName: e.DisplayName, Workspace: e.Workspace, Created: e.Created})
@@ -199,7 +205,7 @@ func (t *Tenant) Apply(seq int64, e Event) error {
 		}
 	default:
 		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) && !t.applyFile(seq, e) {
-			return fmt.Errorf("kb: event %d (%s) is not a tenant event", seq, e.Type())
+			return fmt.Errorf("tenant: event %d (%s) is not a tenant event", seq, e.Type())
 		}
 	}
 	t.revision = seq
@@ -217,7 +223,7 @@ func (t *Tenant) Since() time.Time { return t.since }
 
 // PurgeTombstone returns the minimal state to keep during an erasure: that the tenant is being purged.
 func (t *Tenant) PurgeTombstone() *Tenant {
-	return &Tenant{id: t.id, tier: t.tier, revision: t.revision, lifecycle: tenantLifecycle{Purging: true, PurgeAt: t.lifecycle.PurgeAt}}
+	return &Tenant{id: t.id, tier: t.tier, revision: t.revision, lifecycle: lifecycle{Purging: true, PurgeAt: t.lifecycle.PurgeAt}}
 }
 
 // put inserts or replaces a knowledge base's entry.
@@ -230,10 +236,12 @@ func (t *Tenant) put(e KBEntry) {
 	t.kbs = slices.Insert(t.kbs, at, e)
 }
 
-type tenantImage struct {
+const snapshotFormat = 1
+
+type image struct {
 	Format     int             `json:"format"`
-	Life       tenantLifecycle `json:"life,omitzero"`
-	Config     Config          `json:"config,omitzero"`
+	Life       lifecycle       `json:"life,omitzero"`
+	Config     settings.Config `json:"config,omitzero"`
 	Version    int64           `json:"version,omitempty"`
 	Revision   int64           `json:"revision"`
 	Erased     int64           `json:"erased,omitempty"`
@@ -249,23 +257,23 @@ type tenantImage struct {
 	Groups   map[string][]string `json:"groups,omitempty"` // members by group id
 }
 
-// Freeze captures the state for encoding; see [KB.Freeze].
+// Freeze captures the state for encoding; see [kb.KB.Freeze].
 func (t *Tenant) Freeze() func() ([]byte, error) {
-	im := tenantImage{Format: imageFormat, Life: t.lifecycle, Config: t.config, Version: t.version, Revision: t.revision, Erased: t.erased, Since: t.since,
+	im := image{Format: snapshotFormat, Life: t.lifecycle, Config: t.config, Version: t.version, Revision: t.revision, Erased: t.erased, Since: t.since,
 		KBs: slices.Clone(t.kbs), Keys: slices.Clone(t.keys), Bindings: slices.Clone(t.bindings), Workspaces: slices.Clone(t.workspaces),
 		Webhooks: slices.Clone(t.webhooks), Leaving: t.deletingFiles, FilesDue: t.filesDue}
 	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
 
-// RestoreTenant reads a snapshot made by Freeze.
-func RestoreTenant(id string, tier Tier, data []byte) (*Tenant, error) {
-	var im tenantImage
+// Restore reads a snapshot made by Freeze.
+func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
+	var im image
 	if err := json.Unmarshal(data, &im); err != nil {
-		return nil, fmt.Errorf("kb: decode tenant snapshot: %w", err)
+		return nil, fmt.Errorf("tenant: decode snapshot: %w", err)
 	}
-	if im.Format != imageFormat {
-		return nil, fmt.Errorf("kb: tenant snapshot format %d is unknown to this release", im.Format)
+	if im.Format != snapshotFormat {
+		return nil, fmt.Errorf("tenant: snapshot format %d is unknown to this release", im.Format)
 	}
 	t := &Tenant{id: id, tier: tier, lifecycle: im.Life, config: im.Config, version: im.Version, revision: im.Revision, erased: im.Erased, since: im.Since,
 		keys: im.Keys, bindings: im.Bindings, workspaces: im.Workspaces, webhooks: im.Webhooks, deletingFiles: im.Leaving, filesDue: im.FilesDue}

@@ -1,9 +1,12 @@
-package kb
+package tenant
 
 import (
 	"strconv"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 )
 
 // Meter is a rate-limited quantity, counted in fixed windows that are aligned to UTC.
@@ -46,7 +49,7 @@ func (m Meter) Period() time.Duration {
 }
 
 // Base is the meter's limit in one window, before any burst.
-func (m Meter) Base(l Limits) int64 {
+func (m Meter) Base(l settings.Limits) int64 {
 	switch m.Kind() {
 	case MeterCredential:
 		limit, _, _ := strings.Cut(strings.TrimPrefix(string(m), string(MeterCredential)+"/"), "/")
@@ -63,9 +66,9 @@ func (m Meter) Base(l Limits) int64 {
 // Reason returns the error reason for exceeding the limit.
 func (m Meter) Reason() string {
 	if m == MeterVectors {
-		return ReasonVectorLimit
+		return kb.ReasonVectorLimit
 	}
-	return ReasonCallLimit
+	return kb.ReasonCallLimit
 }
 
 // window returns the number of the window a time lies in.

@@ -1,4 +1,4 @@
-package kb
+package settings
 
 // Tier names a tenant's subscription.
 type Tier string
@@ -46,4 +46,17 @@ func LimitsOf(t Tier) (l Limits, ok bool) {
 		return Limits{Unlimited, Unlimited, 1 << 60, Unlimited, Unlimited, MaxFileBytes}, true
 	}
 	return Limits{}, false
+}
+
+// Override returns the limits with those replaced that o sets.
+func (l Limits) Override(o Limits) Limits {
+	for _, f := range []struct{ have, want *int64 }{
+		{&l.ConcurrentProcessing, &o.ConcurrentProcessing}, {&l.DocumentsPerKB, &o.DocumentsPerKB}, {&l.StorageBytes, &o.StorageBytes},
+		{&l.APICallsPerHour, &o.APICallsPerHour}, {&l.VectorOperationsPerMinute, &o.VectorOperationsPerMinute}, {&l.FileBytes, &o.FileBytes},
+	} {
+		if *f.want > 0 {
+			*f.have = *f.want
+		}
+	}
+	return l
 }

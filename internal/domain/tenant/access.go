@@ -1,4 +1,4 @@
-package kb
+package tenant
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Limits per tenant. All of these are held in the grain's memory.
@@ -77,7 +79,7 @@ func (t *Tenant) Workspace(id string) (Workspace, bool) {
 	if at, found := searchByID(t.workspaces, id, workspaceID); found {
 		return t.workspaces[at], true
 	}
-	return Workspace{ID: id}, id == DefaultWorkspace
+	return Workspace{ID: id}, id == kb.DefaultWorkspace
 }
 
 // VisibleWorkspace returns a workspace if the grants allow seeing it.
@@ -100,8 +102,8 @@ func canSeeWorkspace(grants []Grant, id string) bool {
 // by id, and whether more follow. The default workspace exists implicitly.
 func (t *Tenant) Workspaces(grants []Grant, after string, limit int) (page []Workspace, more bool) {
 	all := slices.Clone(t.workspaces)
-	if at, found := searchByID(all, DefaultWorkspace, workspaceID); !found {
-		all = slices.Insert(all, at, Workspace{ID: DefaultWorkspace})
+	if at, found := searchByID(all, kb.DefaultWorkspace, workspaceID); !found {
+		all = slices.Insert(all, at, Workspace{ID: kb.DefaultWorkspace})
 	}
 	all = slices.DeleteFunc(all, func(w Workspace) bool { return !canSeeWorkspace(grants, w.ID) })
 	return pageOf(all, after, limit, workspaceID)
@@ -151,7 +153,7 @@ func checkNoEscalation(giver, given []Grant) error {
 				(have.Workspace == "" || have.Workspace == g.Workspace) &&
 				(have.KnowledgeBase == "" || have.KnowledgeBase == g.KnowledgeBase)
 		}) {
-			return Errorf(CodePermissionDenied, ReasonPermission, "You cannot grant the %s role, because it exceeds your own permissions.", g.Role).
+			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "You cannot grant the %s role, because it exceeds your own permissions.", g.Role).
 				With("required_role", string(g.Role))
 		}
 	}
@@ -161,9 +163,9 @@ func checkNoEscalation(giver, given []Grant) error {
 func (t *Tenant) checkGrant(g Grant) error {
 	switch {
 	case !ValidRole(g.Role):
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "role: must be viewer, editor or admin, not %q", g.Role)
-	case g.KnowledgeBase != "" && !ValidID(g.KnowledgeBase):
-		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid knowledge base id", g.KnowledgeBase)
+		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "role: must be viewer, editor or admin, not %q", g.Role)
+	case g.KnowledgeBase != "" && !kb.ValidID(g.KnowledgeBase):
+		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%q is not a valid knowledge base id", g.KnowledgeBase)
 	case g.Workspace != "" && !t.hasWorkspace(g.Workspace):
 		return noWorkspace(g.Workspace)
 	}
@@ -172,23 +174,23 @@ func (t *Tenant) checkGrant(g Grant) error {
 
 func (t *Tenant) hasWorkspace(id string) bool {
 	_, found := searchByID(t.workspaces, id, workspaceID)
-	return found || id == DefaultWorkspace
+	return found || id == kb.DefaultWorkspace
 }
 
-func noWorkspace(id string) *Error {
-	return Errorf(CodeNotFound, ReasonWorkspaceNotFound, "workspace %q does not exist", id).With("workspace", id)
+func noWorkspace(id string) *kb.Error {
+	return kb.Errorf(kb.CodeNotFound, kb.ReasonWorkspaceNotFound, "workspace %q does not exist", id).With("workspace", id)
 }
 
 // CreateKey decides a new API key for a caller with the grants giver. Knowledge bases that it
 // names need not exist yet.
-func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, error) {
+func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]kb.Event, error) {
 	switch {
 	case len(t.keys) >= maxKeys:
 		return nil, tooMany("API keys", maxKeys)
 	case len(k.Grants) == 0:
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "an API key requires at least one role")
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "an API key requires at least one role")
 	case !k.Expires.IsZero() && !k.Expires.After(now):
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "expire_time must be in the future")
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "expire_time must be in the future")
 	}
 	for _, g := range k.Grants {
 		if err := t.checkGrant(g); err != nil {
@@ -199,28 +201,28 @@ func (t *Tenant) CreateKey(giver []Grant, k APIKey, now time.Time) ([]Event, err
 		return nil, err
 	}
 	if have, taken := t.Key(k.ID); taken && !bytes.Equal(have.MAC, k.MAC) {
-		return nil, Errorf(CodeUnavailable, ReasonUnavailable, "the generated API key id is already in use; retry the request")
+		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the generated API key id is already in use; retry the request")
 	} else if taken {
 		return nil, nil
 	}
-	return []Event{&KeyCreated{Key: k}}, nil
+	return []kb.Event{&KeyCreated{Key: k}}, nil
 }
 
-func tooMany(what string, most int) *Error {
-	return Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d %s", most, what)
+func tooMany(what string, most int) *kb.Error {
+	return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonTooMany, "a tenant can have at most %d %s", most, what)
 }
 
 // RevokeKey decides to revoke a key. It returns no events for an unknown key.
-func (t *Tenant) RevokeKey(id string) []Event {
+func (t *Tenant) RevokeKey(id string) []kb.Event {
 	if _, found := t.Key(id); !found {
 		return nil
 	}
-	return []Event{&KeyRevoked{ID: id}}
+	return []kb.Event{&KeyRevoked{ID: id}}
 }
 
 // Bind decides a role binding, replacing the subject's role in the same scope.
-func (t *Tenant) Bind(giver []Grant, b Binding) ([]Event, error) {
-	b.Group = strings.HasPrefix(b.Subject, GroupPrefix)
+func (t *Tenant) Bind(giver []Grant, b Binding) ([]kb.Event, error) {
+	b.Group = strings.HasPrefix(b.Subject, kb.GroupPrefix)
 	if err := t.checkGrant(b.Grant); err != nil {
 		return nil, err
 	}
@@ -239,11 +241,11 @@ func (t *Tenant) Bind(giver []Grant, b Binding) ([]Event, error) {
 	case len(t.bindings) >= maxBindings:
 		return nil, tooMany("role bindings", maxBindings)
 	}
-	return []Event{&RoleBound{Binding: b}}, nil
+	return []kb.Event{&RoleBound{Binding: b}}, nil
 }
 
 // Unbind decides to remove a role binding. It returns no events if there is none.
-func (t *Tenant) Unbind(giver []Grant, b Binding) ([]Event, error) {
+func (t *Tenant) Unbind(giver []Grant, b Binding) ([]kb.Event, error) {
 	at, found := slices.BinarySearchFunc(t.bindings, b, compareBindings)
 	if !found {
 		return nil, nil
@@ -251,59 +253,59 @@ func (t *Tenant) Unbind(giver []Grant, b Binding) ([]Event, error) {
 	if err := checkNoEscalation(giver, []Grant{t.bindings[at].Grant}); err != nil {
 		return nil, err
 	}
-	return []Event{&RoleUnbound{Binding: t.bindings[at]}}, nil
+	return []kb.Event{&RoleUnbound{Binding: t.bindings[at]}}, nil
 }
 
 // CreateWorkspace decides a new workspace.
-func (t *Tenant) CreateWorkspace(w Workspace) ([]Event, error) {
+func (t *Tenant) CreateWorkspace(w Workspace) ([]kb.Event, error) {
 	switch {
-	case !ValidSlug(w.ID):
-		return nil, Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid workspace id", w.ID)
+	case !kb.ValidSlug(w.ID):
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%q is not a valid workspace id", w.ID)
 	case t.hasWorkspace(w.ID):
-		return nil, Errorf(CodeAlreadyExists, ReasonWorkspaceExists, "workspace %q already exists", w.ID).With("workspace", w.ID)
+		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonWorkspaceExists, "workspace %q already exists", w.ID).With("workspace", w.ID)
 	case len(t.workspaces) >= maxWorkspaces:
 		return nil, tooMany("workspaces", maxWorkspaces)
 	}
-	return []Event{&WorkspaceSet{Workspace: w}}, nil
+	return []kb.Event{&WorkspaceSet{Workspace: w}}, nil
 }
 
 // RenameWorkspace decides a new display name; no events when it has it.
-func (t *Tenant) RenameWorkspace(id, displayName string) ([]Event, error) {
+func (t *Tenant) RenameWorkspace(id, displayName string) ([]kb.Event, error) {
 	at, found := searchByID(t.workspaces, id, workspaceID)
 	switch {
-	case !found && id != DefaultWorkspace:
+	case !found && id != kb.DefaultWorkspace:
 		return nil, noWorkspace(id)
 	case !found:
-		return []Event{&WorkspaceSet{Workspace: Workspace{ID: id, DisplayName: displayName}}}, nil
+		return []kb.Event{&WorkspaceSet{Workspace: Workspace{ID: id, DisplayName: displayName}}}, nil
 	case t.workspaces[at].DisplayName == displayName:
 		return nil, nil
 	}
 	w := t.workspaces[at]
 	w.DisplayName = displayName
-	return []Event{&WorkspaceSet{Workspace: w}}, nil
+	return []kb.Event{&WorkspaceSet{Workspace: w}}, nil
 }
 
 // DeleteWorkspace decides to delete an empty workspace. It returns no events for an unknown one.
-func (t *Tenant) DeleteWorkspace(id string) ([]Event, error) {
-	if id == DefaultWorkspace {
-		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "the default workspace cannot be deleted")
+func (t *Tenant) DeleteWorkspace(id string) ([]kb.Event, error) {
+	if id == kb.DefaultWorkspace {
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonWorkspaceNotEmpty, "the default workspace cannot be deleted")
 	}
 	if _, found := searchByID(t.workspaces, id, workspaceID); !found {
 		return nil, nil
 	}
-	if slices.ContainsFunc(t.kbs, func(e KBEntry) bool { return WorkspaceOr(e.Workspace) == id }) {
-		return nil, Errorf(CodeFailedPrecondition, ReasonWorkspaceNotEmpty, "workspace %q still contains knowledge bases; move or delete them first", id).With("workspace", id)
+	if slices.ContainsFunc(t.kbs, func(e KBEntry) bool { return kb.WorkspaceOr(e.Workspace) == id }) {
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonWorkspaceNotEmpty, "workspace %q still contains knowledge bases; move or delete them first", id).With("workspace", id)
 	}
-	return []Event{&WorkspaceRemoved{ID: id}}, nil
+	return []kb.Event{&WorkspaceRemoved{ID: id}}, nil
 }
 
 // ImportAccess decides to import an archive's workspaces and role bindings for a caller with the
 // grants giver. They are merged with the existing ones, and replace those with the same id, or the
 // same subject and scope.
-func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []Binding) ([]Event, error) {
+func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []Binding) ([]kb.Event, error) {
 	next := &Tenant{id: t.id, workspaces: slices.Clone(t.workspaces), bindings: slices.Clone(t.bindings)}
-	var events []Event
-	take := func(decided []Event, err error) error {
+	var events []kb.Event
+	take := func(decided []kb.Event, err error) error {
 		for _, e := range decided {
 			next.applyAccess(e)
 		}
@@ -311,9 +313,9 @@ func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []
 		return err
 	}
 	for _, w := range workspaces {
-		decide := func() ([]Event, error) { return next.CreateWorkspace(w) }
+		decide := func() ([]kb.Event, error) { return next.CreateWorkspace(w) }
 		if next.hasWorkspace(w.ID) {
-			decide = func() ([]Event, error) { return next.RenameWorkspace(w.ID, w.DisplayName) }
+			decide = func() ([]kb.Event, error) { return next.RenameWorkspace(w.ID, w.DisplayName) }
 			if _, found := searchByID(next.workspaces, w.ID, workspaceID); !found && w.DisplayName == "" {
 				continue // the unmodified default workspace
 			}
@@ -331,7 +333,7 @@ func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []
 }
 
 // applyAccess applies an access control event. It returns false for any other event.
-func (t *Tenant) applyAccess(e Event) bool {
+func (t *Tenant) applyAccess(e kb.Event) bool {
 	switch e := e.(type) {
 	case *KeyCreated:
 		t.keys = put(t.keys, e.Key, keyID)

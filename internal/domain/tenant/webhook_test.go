@@ -1,4 +1,4 @@
-package kb_test
+package tenant_test
 
 import (
 	"fmt"
@@ -7,13 +7,16 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 // tenantOf folds decided events, by their stored form.
 type tenantOf struct {
 	*testing.T
-	*kb.Tenant
+	*tenant.Tenant
 }
 
 func (t tenantOf) do(events []kb.Event, err error) {
@@ -22,9 +25,9 @@ func (t tenantOf) do(events []kb.Event, err error) {
 		t.Fatal(err)
 	}
 	for _, e := range events {
-		typ, data, err := kb.EncodeEvent(e)
+		typ, data, err := event.Encode(e)
 		if err == nil {
-			e, err = kb.DecodeEvent(typ, data)
+			e, err = event.Decode(typ, data)
 		}
 		if err == nil {
 			err = t.Apply(t.Revision()+1, e)
@@ -36,32 +39,32 @@ func (t tenantOf) do(events []kb.Event, err error) {
 }
 
 func TestRulesOfWebhooks_C1(t *testing.T) {
-	w := tenantOf{t, kb.NewTenant("acme", kb.TierStarter)}
-	hook := kb.Webhook{ID: "a", URL: "https://example.com/", Secrets: []kb.WebhookSecret{{Salt: []byte("one")}}, Created: epoch,
-		WebhookFilter: kb.WebhookFilter{EventTypes: []string{kb.EventDocumentReady}, KnowledgeBases: []string{"notes"}}}
+	w := tenantOf{t, tenant.New("acme", settings.TierStarter)}
+	hook := tenant.Webhook{ID: "a", URL: "https://example.com/", Secrets: []tenant.WebhookSecret{{Salt: []byte("one")}}, Created: epoch,
+		WebhookFilter: tenant.WebhookFilter{EventTypes: []string{tenant.EventDocumentReady}, KnowledgeBases: []string{"notes"}}}
 	w.do(w.CreateWebhook(hook))
-	for reason, wrong := range map[string]kb.Webhook{
-		kb.ReasonRequestInvalid: {ID: "b", WebhookFilter: kb.WebhookFilter{EventTypes: []string{"document.indexed"}}},
+	for reason, wrong := range map[string]tenant.Webhook{
+		kb.ReasonRequestInvalid: {ID: "b", WebhookFilter: tenant.WebhookFilter{EventTypes: []string{"document.indexed"}}},
 		kb.ReasonUnavailable:    {ID: "a"},
 	} {
 		if _, err := w.CreateWebhook(wrong); !kb.Is(err, reason) {
 			t.Errorf("%+v: %v", wrong, err)
 		}
 	}
-	if _, err := w.UpdateWebhook("a", func(h *kb.Webhook) { h.KnowledgeBases = []string{"No id"} }); !kb.Is(err, kb.ReasonRequestInvalid) {
+	if _, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.KnowledgeBases = []string{"No id"} }); !kb.Is(err, kb.ReasonRequestInvalid) {
 		t.Errorf("no id: %v", err)
 	}
-	if events, err := w.UpdateWebhook("a", func(h *kb.Webhook) { h.Disable("", epoch) }); err != nil || len(events) > 0 {
+	if events, err := w.UpdateWebhook("a", func(h *tenant.Webhook) { h.Disable("", epoch) }); err != nil || len(events) > 0 {
 		t.Errorf("no change: %v %v", events, err)
 	}
-	w.do(w.UpdateWebhook("a", func(h *kb.Webhook) { h.Disable(kb.WebhookGone, epoch) }))
-	if h, err := w.Webhook("a"); err != nil || h.Disabled != kb.WebhookGone || !h.DisabledAt.Equal(epoch) || !reflect.DeepEqual(h.WebhookFilter, hook.WebhookFilter) {
+	w.do(w.UpdateWebhook("a", func(h *tenant.Webhook) { h.Disable(tenant.WebhookGone, epoch) }))
+	if h, err := w.Webhook("a"); err != nil || h.Disabled != tenant.WebhookGone || !h.DisabledAt.Equal(epoch) || !reflect.DeepEqual(h.WebhookFilter, hook.WebhookFilter) {
 		t.Errorf("%+v %v", h, err)
 	}
 	for i := 1; i < 20; i++ {
-		w.do(w.CreateWebhook(kb.Webhook{ID: fmt.Sprint("c", i)}))
+		w.do(w.CreateWebhook(tenant.Webhook{ID: fmt.Sprint("c", i)}))
 	}
-	if _, err := w.CreateWebhook(kb.Webhook{ID: "d"}); !kb.Is(err, kb.ReasonTooMany) {
+	if _, err := w.CreateWebhook(tenant.Webhook{ID: "d"}); !kb.Is(err, kb.ReasonTooMany) {
 		t.Errorf("the 21st: %v", err)
 	}
 	encode := w.Freeze()
@@ -73,17 +76,17 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back, err := kb.RestoreTenant("acme", kb.TierStarter, image); err != nil || len(back.Webhooks()) != 20 {
+	if back, err := tenant.Restore("acme", settings.TierStarter, image); err != nil || len(back.Webhooks()) != 20 {
 		t.Errorf("of a snapshot: %v", err)
 	}
-	if err := kb.Fit(kb.FormatFirst, []kb.Event{&kb.WebhookSet{Webhook: hook}}); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
+	if err := kb.Fit(kb.FormatFirst, []kb.Event{&tenant.WebhookSet{Webhook: hook}}); !kb.Is(err, kb.ReasonUpgradeUnfinished) {
 		t.Errorf("while the first release may go on: %v", err)
 	}
 }
 
 func TestFormerSecretsOfAWebhookEndInTheirTime(t *testing.T) {
-	w := tenantOf{t, kb.NewTenant("acme", kb.TierStarter)}
-	w.do(w.CreateWebhook(kb.Webhook{ID: "a", Secrets: []kb.WebhookSecret{{Salt: []byte("0")}}}))
+	w := tenantOf{t, tenant.New("acme", settings.TierStarter)}
+	w.do(w.CreateWebhook(tenant.Webhook{ID: "a", Secrets: []tenant.WebhookSecret{{Salt: []byte("0")}}}))
 	good := func(at time.Time) (salts []string) {
 		h, _ := w.Webhook("a")
 		for _, s := range h.Salts(at) {

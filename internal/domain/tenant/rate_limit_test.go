@@ -1,4 +1,4 @@
-package kb_test
+package tenant_test
 
 import (
 	"maps"
@@ -8,18 +8,19 @@ import (
 
 	"pgregory.net/rapid"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 )
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
 // owner is a meter whose reservations are committed at once.
 type rateOwner struct {
-	rate *kb.Rate
-	rec  *kb.RateRecord
+	rate *tenant.Rate
+	rec  *tenant.RateRecord
 }
 
-func (o *rateOwner) lease(q kb.TokenRequest, now time.Time, base int64) kb.TokenLease {
+func (o *rateOwner) lease(q tenant.TokenRequest, now time.Time, base int64) tenant.TokenLease {
 	o.rate.Roll(now, base)
 	for {
 		out, rec := o.rate.Lease(q, now, base)
@@ -34,7 +35,7 @@ func (o *rateOwner) lease(q kb.TokenRequest, now time.Time, base int64) kb.Token
 // take uses up to n tokens through one node.
 func (o *rateOwner) take(n int64, now time.Time, base int64) (used int64) {
 	seq := now.UnixNano()
-	q := kb.TokenRequest{Holder: "n1#" + now.String(), Want: n}
+	q := tenant.TokenRequest{Holder: "n1#" + now.String(), Want: n}
 	for used < n {
 		seq++
 		q.Seq, q.Want = seq, n-used
@@ -50,12 +51,12 @@ func (o *rateOwner) take(n int64, now time.Time, base int64) (used int64) {
 	return used
 }
 
-func newOwner(m kb.Meter) *rateOwner { return &rateOwner{rate: kb.NewRate(m, nil)} }
+func newOwner(m tenant.Meter) *rateOwner { return &rateOwner{rate: tenant.NewRate(m, nil)} }
 
 func TestB4_AWindowGrantsExactlyItsLimit(t *testing.T) {
-	for _, tier := range []kb.Tier{kb.TierStarter, kb.TierProfessional, kb.TierEnterprise} {
-		l, _ := kb.LimitsOf(tier)
-		for _, m := range []kb.Meter{kb.MeterCalls, kb.MeterVectors} {
+	for _, tier := range []settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise} {
+		l, _ := settings.LimitsOf(tier)
+		for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
 			o, base := newOwner(m), m.Base(l)
 			if got := o.take(2*base, noon.Add(time.Second), base); got != base {
 				t.Errorf("%s %s: %d tokens of a fresh tenant, want %d", tier, m, got, base)
@@ -73,7 +74,7 @@ func TestB4_AWindowGrantsExactlyItsLimit(t *testing.T) {
 
 func TestB5_TheBankFillsFromUnusedWindowsAndIsBounded(t *testing.T) {
 	const base = 1000
-	o, hour := newOwner(kb.MeterCalls), func(n int) time.Time { return noon.Add(time.Duration(n) * time.Hour) }
+	o, hour := newOwner(tenant.MeterCalls), func(n int) time.Time { return noon.Add(time.Duration(n) * time.Hour) }
 	for i, step := range []struct{ at, want, got int64 }{
 		{0, 600, 600},
 		{1, 5000, base + 100}, // a quarter of the 400 left
@@ -110,12 +111,12 @@ type rateNode struct {
 }
 
 type message struct {
-	q      kb.TokenRequest
+	q      tenant.TokenRequest
 	lessor int
 }
 
 type rateWorld struct {
-	meter kb.Meter
+	meter tenant.Meter
 	now   time.Time
 	skew  time.Duration // of the owner's clock
 	base  int64
@@ -132,11 +133,11 @@ func (w *rateWorld) send(t *rapid.T, n *rateNode) message {
 	if rapid.Bool().Draw(t, "give back") {
 		n.held = n.used
 	}
-	return message{kb.TokenRequest{Holder: n.id, Seq: n.seq, Window: n.window, Held: n.held, Used: n.used, Credit: n.credit, Charged: n.paid,
+	return message{tenant.TokenRequest{Holder: n.id, Seq: n.seq, Window: n.window, Held: n.held, Used: n.used, Credit: n.credit, Charged: n.paid,
 		Want: rapid.SampledFrom([]int64{0, 1, 1, 3, 50}).Draw(t, "want"), Background: rapid.IntRange(0, 3).Draw(t, "background") == 0}, n.lessor}
 }
 
-func (w *rateWorld) deliver(m message) (kb.TokenLease, int) {
+func (w *rateWorld) deliver(m message) (tenant.TokenLease, int) {
 	m.q.Known = m.lessor == w.boot
 	return w.owner.lease(m.q, w.now.Add(w.skew), w.base), w.boot
 }
@@ -144,7 +145,7 @@ func (w *rateWorld) deliver(m message) (kb.TokenLease, int) {
 func (w *rateWorld) crash(t *rapid.T) {
 	rec := w.owner.rec
 	w.boot++
-	w.owner = &rateOwner{rate: kb.NewRate(w.meter, rec), rec: rec}
+	w.owner = &rateOwner{rate: tenant.NewRate(w.meter, rec), rec: rec}
 	w.skew = time.Duration(rapid.IntRange(-90, 90).Draw(t, "skew")) * time.Second
 }
 
@@ -230,8 +231,8 @@ func (w *rateWorld) check(t *rapid.T) {
 
 func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &rateWorld{meter: kb.MeterVectors, now: noon, base: rapid.SampledFrom([]int64{1, 7, 30, 300}).Draw(t, "limit"),
-			owner: newOwner(kb.MeterVectors), used: make(map[int64]int64), banks: make(map[int64]int64), boot: 1}
+		w := &rateWorld{meter: tenant.MeterVectors, now: noon, base: rapid.SampledFrom([]int64{1, 7, 30, 300}).Draw(t, "limit"),
+			owner: newOwner(tenant.MeterVectors), used: make(map[int64]int64), banks: make(map[int64]int64), boot: 1}
 		for _, id := range []string{"a", "b", "c"} {
 			w.nodes = append(w.nodes, &rateNode{id: id})
 		}
@@ -260,8 +261,8 @@ func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T
 }
 
 func TestB4_CreditIsChargedOnceAndLeavesLess(t *testing.T) {
-	o := newOwner(kb.MeterCalls)
-	q := kb.TokenRequest{Holder: "a", Seq: 1, Want: 1, Credit: 30}
+	o := newOwner(tenant.MeterCalls)
+	q := tenant.TokenRequest{Holder: "a", Seq: 1, Want: 1, Credit: 30}
 	got := o.lease(q, noon, 1000)
 	if got.Charged != 30 || got.Held != 1 || got.Remaining != 969 {
 		t.Fatalf("lease is %+v", got)
@@ -281,13 +282,13 @@ func TestB4_CreditIsChargedOnceAndLeavesLess(t *testing.T) {
 }
 
 func TestB4_TheLastTokensAreLeasedOneByOneToAnybody(t *testing.T) {
-	o, now := newOwner(kb.MeterCalls), noon
-	held, largest := map[string]kb.TokenLease{}, int64(0)
+	o, now := newOwner(tenant.MeterCalls), noon
+	held, largest := map[string]tenant.TokenLease{}, int64(0)
 	nodes := []string{"a", "b", "c"}
 	for i := 0; ; i++ {
 		id := nodes[i%3]
 		h := held[id]
-		got := o.lease(kb.TokenRequest{Holder: id, Known: i > 2, Seq: int64(i + 1), Window: h.Window, Held: h.Held, Used: h.Held, Want: 1000}, now, 1000)
+		got := o.lease(tenant.TokenRequest{Holder: id, Known: i > 2, Seq: int64(i + 1), Window: h.Window, Held: h.Held, Used: h.Held, Want: 1000}, now, 1000)
 		if got.RetryAfter > 0 {
 			if got.Held != h.Held || got.Remaining != 0 {
 				t.Fatalf("refused with %+v", got)
@@ -306,10 +307,10 @@ func TestB4_TheLastTokensAreLeasedOneByOneToAnybody(t *testing.T) {
 }
 
 func TestB4_DocumentsLeaveAFifthToSearches(t *testing.T) {
-	o, seq, held, window := newOwner(kb.MeterVectors), int64(0), int64(0), int64(0)
+	o, seq, held, window := newOwner(tenant.MeterVectors), int64(0), int64(0), int64(0)
 	for {
 		seq++
-		got := o.lease(kb.TokenRequest{Holder: "a", Known: seq > 1, Seq: seq, Window: window, Held: held, Used: held, Want: 10, Background: true}, noon, 100)
+		got := o.lease(tenant.TokenRequest{Holder: "a", Known: seq > 1, Seq: seq, Window: window, Held: held, Used: held, Want: 10, Background: true}, noon, 100)
 		if got.RetryAfter > 0 {
 			break
 		}
@@ -324,7 +325,7 @@ func TestB4_DocumentsLeaveAFifthToSearches(t *testing.T) {
 }
 
 func TestB4_AnotherTierCountsAtOnce(t *testing.T) {
-	o := newOwner(kb.MeterCalls)
+	o := newOwner(tenant.MeterCalls)
 	if got := o.take(5000, noon, 1000); got != 1000 {
 		t.Fatalf("%d", got)
 	}
@@ -340,9 +341,9 @@ func TestB4_AnotherTierCountsAtOnce(t *testing.T) {
 }
 
 func TestB4_AClockThatIsBehindStaysInTheWindow(t *testing.T) {
-	o := newOwner(kb.MeterCalls)
+	o := newOwner(tenant.MeterCalls)
 	o.take(400, noon, 1000)
-	again := &rateOwner{rate: kb.NewRate(kb.MeterCalls, o.rec), rec: o.rec}
+	again := &rateOwner{rate: tenant.NewRate(tenant.MeterCalls, o.rec), rec: o.rec}
 	early := noon.Add(-5 * time.Minute)
 	if got := again.take(5000, early, 1000); got > 600 {
 		t.Fatalf("%d tokens, want at most 600", got)
@@ -352,18 +353,18 @@ func TestB4_AClockThatIsBehindStaysInTheWindow(t *testing.T) {
 		t.Fatalf("window begins %v", u.Start)
 	}
 	// A clock that was a year ahead does not lock the tenant out for a year.
-	wrong := &kb.RateRecord{Window: o.rec.Window + 24*365, Reserved: 700}
-	back := &rateOwner{rate: kb.NewRate(kb.MeterCalls, wrong), rec: wrong}
+	wrong := &tenant.RateRecord{Window: o.rec.Window + 24*365, Reserved: 700}
+	back := &rateOwner{rate: tenant.NewRate(tenant.MeterCalls, wrong), rec: wrong}
 	if got := back.take(5000, noon, 1000); got != 300 {
 		t.Fatalf("%d tokens, want the 300 the wrong window had left", got)
 	}
 }
 
 func TestB4_WhatIsOlderThanAnOwnerGivesNothingBack(t *testing.T) {
-	o := newOwner(kb.MeterCalls)
-	a := kb.TokenRequest{Holder: "a", Seq: 1, Want: 15}
+	o := newOwner(tenant.MeterCalls)
+	a := tenant.TokenRequest{Holder: "a", Seq: 1, Want: 15}
 	first := o.lease(a, noon, 1000)
-	late := kb.TokenRequest{Holder: "a", Known: true, Seq: 2, Window: first.Window, Held: first.Held}
+	late := tenant.TokenRequest{Holder: "a", Known: true, Seq: 2, Window: first.Window, Held: first.Held}
 	// The next message gives five back, which another node gets and uses.
 	back := late
 	back.Seq, back.Held = 3, first.Held-5
@@ -374,7 +375,7 @@ func TestB4_WhatIsOlderThanAnOwnerGivesNothingBack(t *testing.T) {
 	for what, known := range map[string]bool{"the same owner": true, "the next owner": false} {
 		next := o
 		if !known {
-			next = &rateOwner{rate: kb.NewRate(kb.MeterCalls, o.rec), rec: o.rec}
+			next = &rateOwner{rate: tenant.NewRate(tenant.MeterCalls, o.rec), rec: o.rec}
 		}
 		late.Known, back.Known, back.Seq = known, known, 4
 		next.lease(late, noon, 1000)

@@ -1,4 +1,4 @@
-package kb
+package tenant
 
 import "slices"
 
@@ -20,17 +20,6 @@ func ValidRole(r Role) bool { return slices.Contains(roleOrder, r) }
 // Covers reports whether r includes the permissions of need. It is false if either role is unknown.
 func (r Role) Covers(need Role) bool {
 	return ValidRole(need) && slices.Index(roleOrder, r) >= slices.Index(roleOrder, need)
-}
-
-// DefaultWorkspace contains every knowledge base that was not assigned to another workspace.
-const DefaultWorkspace = "default"
-
-// WorkspaceOr returns id, or the default workspace if id is empty.
-func WorkspaceOr(id string) string {
-	if id == "" {
-		return DefaultWorkspace
-	}
-	return id
 }
 
 // Grant is a role with its scope: one knowledge base, one workspace, or the whole tenant if both

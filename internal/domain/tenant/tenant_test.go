@@ -1,26 +1,44 @@
-package kb_test
+package tenant_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
+	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/tenant"
 )
+
+var epoch = time.Date(2024, 2, 29, 12, 0, 0, 123456789, time.UTC)
+
+// stored is an event in its stored form.
+type stored struct {
+	seq  int64
+	typ  string
+	data []byte
+}
+
+func topN(n int) settings.Config {
+	return settings.Config{Retrieval: settings.RetrievalConfig{TopN: &n}}
+}
 
 // tenantWorld is a tenant whose events go through their stored form.
 type tenantWorld struct {
 	*testing.T
-	t       *kb.Tenant
+	t       *tenant.Tenant
 	journal []stored
 }
 
 func (w *tenantWorld) apply(events ...kb.Event) {
 	w.Helper()
 	for _, e := range events {
-		typ, data, err := kb.EncodeEvent(e)
+		typ, data, err := event.Encode(e)
 		if err != nil {
 			w.Fatal(err)
 		}
@@ -35,9 +53,9 @@ func (w *tenantWorld) apply(events ...kb.Event) {
 // same: the state is the fold of its events, and what its snapshot restores (INV12).
 func (w *tenantWorld) same() {
 	w.Helper()
-	folded := kb.NewTenant(w.t.ID(), w.t.Tier())
+	folded := tenant.New(w.t.ID(), w.t.Tier())
 	for _, s := range w.journal {
-		e, err := kb.DecodeEvent(s.typ, s.data)
+		e, err := event.Decode(s.typ, s.data)
 		if err != nil {
 			w.Fatal(err)
 		}
@@ -49,11 +67,11 @@ func (w *tenantWorld) same() {
 	if err != nil {
 		w.Fatal(err)
 	}
-	restored, err := kb.RestoreTenant(w.t.ID(), w.t.Tier(), want)
+	restored, err := tenant.Restore(w.t.ID(), w.t.Tier(), want)
 	if err != nil {
 		w.Fatal(err)
 	}
-	for name, other := range map[string]*kb.Tenant{"fold": folded, "restored": restored} {
+	for name, other := range map[string]*tenant.Tenant{"fold": folded, "restored": restored} {
 		got, err := other.Freeze()()
 		if err != nil || !bytes.Equal(got, want) || other.Etag() != w.t.Etag() || other.Revision() != w.t.Revision() {
 			w.Fatalf("%s: %s\nwanted %s (%v)", name, got, want, err)
@@ -62,35 +80,35 @@ func (w *tenantWorld) same() {
 }
 
 func newTenant(t *testing.T) *tenantWorld {
-	return &tenantWorld{T: t, t: kb.NewTenant("acme", kb.TierStarter)}
+	return &tenantWorld{T: t, t: tenant.New("acme", settings.TierStarter)}
 }
 
 func TestATenantsConfigurationIsVersionedAndGuardedByItsEtag_C7_INV12(t *testing.T) {
 	w := newTenant(t)
 	first := w.t.Etag()
-	events, err := w.t.Configure(first, full(1))
+	events, err := w.t.Configure(first, topN(1))
 	if err != nil || w.t.ConfigVersion() != 0 {
 		t.Fatalf("version %d, error %v", w.t.ConfigVersion(), err)
 	}
 	w.apply(events...)
-	if w.t.ConfigVersion() != 1 || !reflect.DeepEqual(w.t.Config(), full(1)) || w.t.Etag() == first {
-		t.Errorf("version %d %s", w.t.ConfigVersion(), image(t, w.t.Config()))
+	if w.t.ConfigVersion() != 1 || !reflect.DeepEqual(w.t.Config(), topN(1)) || w.t.Etag() == first {
+		t.Errorf("version %d %+v", w.t.ConfigVersion(), w.t.Config())
 	}
-	_, err = w.t.Configure(first, full(2))
+	_, err = w.t.Configure(first, topN(2))
 	refused(t, err, kb.CodeAborted, kb.ReasonEtagMismatch)
-	events, err = w.t.Configure("", kb.Config{})
+	events, err = w.t.Configure("", settings.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.apply(events...)
-	if w.t.ConfigVersion() != 2 || !reflect.DeepEqual(w.t.Config(), kb.Config{}) {
-		t.Errorf("cleared: version %d %s", w.t.ConfigVersion(), image(t, w.t.Config()))
+	if w.t.ConfigVersion() != 2 || !reflect.DeepEqual(w.t.Config(), settings.Config{}) {
+		t.Errorf("cleared: version %d %+v", w.t.ConfigVersion(), w.t.Config())
 	}
 }
 
 func TestATenantListsEachKnowledgeBaseOnceUnderItsIncarnation_C1_INV12(t *testing.T) {
 	w := newTenant(t)
-	entry := kb.KBEntry{ID: "docs", UID: "u1", DisplayName: "Docs", Created: epoch}
+	entry := tenant.KBEntry{ID: "docs", UID: "u1", DisplayName: "Docs", Created: epoch}
 	w.apply(w.t.Register(entry)...)
 	if events := w.t.Register(entry); events != nil {
 		t.Errorf("listed twice: %v", events)
@@ -123,13 +141,13 @@ func TestPagesOfKnowledgeBasesAreInOrderWholeAndDisjoint_C1(t *testing.T) {
 	for i := range 23 {
 		id := fmt.Sprintf("kb-%02d", (i*7)%23)
 		want = append(want, id)
-		w.apply(w.t.Register(kb.KBEntry{ID: id, UID: "u-" + id, Created: epoch})...)
+		w.apply(w.t.Register(tenant.KBEntry{ID: id, UID: "u-" + id, Created: epoch})...)
 	}
 	slices.Sort(want)
 	for limit := 1; limit <= 24; limit++ {
 		var got []string
 		for after, more := "", true; more; {
-			var page []kb.KBEntry
+			var page []tenant.KBEntry
 			page, more = w.t.List(after, limit)
 			if len(page) > limit || more && len(page) < limit {
 				t.Fatalf("limit %d: a page of %d, more %v", limit, len(page), more)
@@ -156,7 +174,7 @@ func TestPagesOfKnowledgeBasesAreInOrderWholeAndDisjoint_C1(t *testing.T) {
 func TestATenantTakesNoGapAndNoForeignEvent_INV12(t *testing.T) {
 	w := newTenant(t)
 	for _, seq := range []int64{-1, 0, 2} {
-		if err := w.t.Apply(seq, &kb.TenantConfigured{}); err == nil {
+		if err := w.t.Apply(seq, &tenant.Configured{}); err == nil {
 			t.Errorf("event %d after revision 0 was taken", seq)
 		}
 	}
@@ -164,8 +182,18 @@ func TestATenantTakesNoGapAndNoForeignEvent_INV12(t *testing.T) {
 		t.Errorf("a knowledge base's event was taken: %v, revision %d", err, w.t.Revision())
 	}
 	for _, data := range []string{"", "{}", `{"format":2}`, "[]"} {
-		if _, err := kb.RestoreTenant("acme", kb.TierStarter, []byte(data)); err == nil {
+		if _, err := tenant.Restore("acme", settings.TierStarter, []byte(data)); err == nil {
 			t.Errorf("snapshot %q was taken", data)
 		}
 	}
+}
+
+// refused fails unless err carries the reason, and gives the error back.
+func refused(t *testing.T, err error, code kb.Code, reason string) *kb.Error {
+	t.Helper()
+	e, ok := errors.AsType[*kb.Error](err)
+	if !ok || e.Code != code || !kb.Is(err, reason) {
+		t.Fatalf("error %v, wanted code %d reason %s", err, code, reason)
+	}
+	return e
 }

@@ -1,4 +1,4 @@
-package kb
+package event
 
 import (
 	"crypto/sha256"
@@ -11,12 +11,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/domain/kb"
 )
 
-// describeEvents lists every kind of event with its fields, in the form of the files in formats/.
+// describeEvents lists every kind of event with its fields, in the form of the files in ../kb/formats.
 func describeEvents(t *testing.T) string {
 	t.Helper()
-	files, err := filepath.Glob("*.go")
+	files, err := filepath.Glob("../*/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,11 +30,11 @@ func describeEvents(t *testing.T) string {
 			t.Fatal(err)
 		}
 		for _, m := range kindOf.FindAllStringSubmatch(string(source), -1) {
-			e := newEvent(m[1])
-			if e == nil {
+			typ := types[m[1]]
+			if typ == nil {
 				t.Fatalf("%s cannot be decoded", m[1])
 			}
-			fields := jsonPaths("", reflect.TypeOf(e))
+			fields := jsonPaths("", typ)
 			slices.Sort(fields)
 			lines = append(lines, strings.Join(append([]string{m[1] + ":"}, fields...), " ")+"\n")
 		}
@@ -65,35 +67,31 @@ func jsonPaths(at string, typ reflect.Type) (paths []string) {
 
 // H3: what a release wrote can still be read, and nothing is added to a released format.
 func TestReleasedFormatsAreFrozen_H3(t *testing.T) {
-	const sum = "606eda8aee1717a64dd1eaf6e23a49a084e2da9bcb441d6f456e3419b27a3762"
-	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(formatFirst+formatSecond))); got != sum {
-		t.Errorf("the list of a released format was edited: its SHA-256 is %s", got)
-	}
-	today := fieldsOf(describeEvents(t))
-	for _, released := range []fieldSet{fieldsFirst, fieldsSecond} {
-		for field := range released {
-			if !today[field] {
-				t.Errorf("%q was released, and is gone", field)
-			}
+	var released string
+	for format := 1; format <= kb.FormatThird; format++ {
+		list, err := os.ReadFile(fmt.Sprintf("../kb/formats/%d.txt", format))
+		if err != nil {
+			t.Fatal(err)
+		}
+		released += string(list)
+		if format == kb.FormatNewest && string(list) != describeEvents(t) {
+			t.Errorf("the events differ from released format %d: raise kb.FormatNewest", format)
 		}
 	}
-}
-
-// futureEvent is a released kind of event with a field that format 2 lacks.
-type futureEvent struct {
-	DocumentUpdated
-	Groups []string `json:"groups,omitempty"`
-}
-
-// H3: once there is a later format, format 2 takes its own events and refuses new fields.
-func TestTheSecondFormatRefusesNewFields_H3(t *testing.T) {
-	e := &futureEvent{DocumentUpdated: DocumentUpdated{ID: "d"}}
-	typed := &DocumentAdded{ID: "d", Version: 1, Metadata: map[string]string{"n": "1"}, Types: ValueTypes{"n": ValueNumber}}
-	if err := fieldsSecond.check([]Event{e, typed, &GenerationBegun{}}); err != nil {
-		t.Errorf("events of format 2: %v", err)
+	const sum = "41bc0a5c9a165a0a0458dfabdd8872c5dccbe651c4dd3c6b9cfdb6ab596d8ad1"
+	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(released))); got != sum {
+		t.Errorf("the list of a released format was edited: its SHA-256 is %s", got)
 	}
-	e.Groups = []string{"staff"}
-	if err := fieldsSecond.check([]Event{e}); !Is(err, ReasonUpgradeUnfinished) {
-		t.Errorf("a new field: %v", err)
+	for line := range strings.Lines(released) {
+		kind, fields, _ := strings.Cut(line, ":")
+		if types[kind] == nil {
+			t.Fatalf("%s was released, and is gone", kind)
+		}
+		today := jsonPaths("", types[kind])
+		for field := range strings.FieldsSeq(fields) {
+			if !slices.Contains(today, field) {
+				t.Errorf("%s of %s was released, and is gone", field, kind)
+			}
+		}
 	}
 }
