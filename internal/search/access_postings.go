@@ -124,8 +124,9 @@ func (s *segView) countInLanguage(term, language string) float64 {
 	if s.mask == nil {
 		return s.seg.countInLanguage(term, language)
 	}
-	at, inLanguage := s.seg.terms.search(term), s.mask.languageChunks[language]
-	if inLanguage == 0 || at == s.seg.terms.len() || string(s.seg.terms.term(at)) != term {
+	at, ok := s.seg.terms.find(term)
+	inLanguage := s.mask.languageChunks[language]
+	if inLanguage == 0 || !ok {
 		return 0
 	}
 	l, count := s.postingsOf(at)

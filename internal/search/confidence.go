@@ -32,7 +32,7 @@ func (r *searchRun) isLowConfidence() bool {
 		if !c.embedded || c.near.space != pipeline.SpaceModel {
 			return words >= confidentKeyword
 		}
-		cosine := clip(c.near.cosine)
+		cosine := clampCosine(c.near.cosine)
 		return words+cosine >= confidentSum || foreign && cosine >= confidentCosine
 	})
 }

@@ -225,12 +225,12 @@ func (r *searchRun) splitCompound(t *wordTerm) (parts []queryTerm) {
 	}
 	var first, last string
 	for at := minOtherLetters; at <= len(word)-minPartLetters && last == ""; at++ {
-		if runeStart(word[at]) && canBePart(word[:at]) && r.isPartWord(withoutEnding(word[at:])) {
+		if utf8.RuneStart(word[at]) && canBePart(word[:at]) && r.isPartWord(withoutEnding(word[at:])) {
 			last = word[at:]
 		}
 	}
 	for end := len(word) - max(len(last), minPartLetters); end >= minPartLetters && first == ""; end-- {
-		if runeStart(word[end]) && r.isPartWord(word[:end]) {
+		if utf8.RuneStart(word[end]) && r.isPartWord(word[:end]) {
 			first = word[:end]
 		}
 	}

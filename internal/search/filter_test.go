@@ -203,7 +203,7 @@ func TestC5_HighlightsAreTheQuerysWordsInTheirForms(t *testing.T) {
 		{"nothing", "", "en", ""},
 	} {
 		var got []string
-		for _, r := range search.Highlight(c.text, c.query, c.language) {
+		for _, r := range marksOf(c.text, c.query, c.language) {
 			got = append(got, c.text[r.Start:r.End])
 		}
 		if strings.Join(got, "|") != c.want {

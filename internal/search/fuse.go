@@ -98,7 +98,7 @@ func (r *searchRun) nameScores() map[uint32]float64 {
 	return names
 }
 
-func clip(cosine float32) float64 { return max(0, min(1, float64(cosine))) }
+func clampCosine(cosine float32) float64 { return max(0, min(1, float64(cosine))) }
 
 // estimateMissingCosines handles candidates without a vector: those not embedded yet, or embedded
 // in a space that the query lacks. They get the mean cosine of the keyword candidates that have a

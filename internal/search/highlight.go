@@ -8,12 +8,6 @@ import (
 // Range is a range of bytes in a text.
 type Range struct{ Start, End int }
 
-// Highlight returns the merged, sorted ranges of text that match the words of query. language is
-// the language of text, and is also used to analyse the query.
-func Highlight(text, query, language string) []Range {
-	return NewHighlighter(query).Highlight(text, language)
-}
-
 // Highlighter highlights one query in several texts: the query is analysed once
 // for each language. It is not safe for concurrent use.
 type Highlighter struct {
@@ -43,7 +37,7 @@ type Highlighter struct {
 func NewHighlighter(query string) *Highlighter {
 	h := &Highlighter{query: query, words: make(map[string]*wordMatcher), unquotedWords: make(map[string]*wordMatcher)}
 	var quoted []string
-	quoted, h.unquoted = cutQuotes(cutText(query, MaxQueryBytes))
+	quoted, h.unquoted = cutQuotes(Truncate(query))
 	for _, q := range quoted {
 		h.phrases = append(h.phrases, newPhraseText(q).text)
 	}
@@ -75,11 +69,6 @@ func (h *Highlighter) weightOf(word string) float64 {
 		return 1
 	}
 	return max(h.Weights[word], minWeight)
-}
-
-// Highlight is like the function [Highlight].
-func (h *Highlighter) Highlight(text, language string) []Range {
-	return mergeRanges(h.matches(text, language))
 }
 
 // matches returns the phrase and word matches in order. They are valid until the next call.

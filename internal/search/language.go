@@ -68,7 +68,7 @@ func (v *View) languageEvidence(language string, chunks int, question string) fl
 		}
 		sum += max(unknownWordEvidence, math.Log(count/float64(chunks+smoothingChunks)/neutralShare))
 	}}
-	t.run(norm.NFC.String(cutText(question, MaxQueryBytes)))
+	t.run(norm.NFC.String(Truncate(question)))
 	return sum
 }
 
@@ -79,8 +79,8 @@ func (s *Segment) countInLanguage(term, language string) float64 {
 	if inLanguage == 0 {
 		return 0
 	}
-	at := s.terms.search(term)
-	if at == s.terms.len() || string(s.terms.term(at)) != term {
+	at, ok := s.terms.find(term)
+	if !ok {
 		return 0
 	}
 	list := s.terms.list(at)

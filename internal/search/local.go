@@ -58,7 +58,7 @@ func (r *searchRun) addInterimNeighbors(ctx context.Context, near []neighbor) ([
 func (r *searchRun) similarity(c *candidate) float64 {
 	s := r.query.Local.Scale
 	if c.near.space != pipeline.SpaceLocal || s.Related <= s.Unrelated {
-		return clip(c.near.cosine)
+		return clampCosine(c.near.cosine)
 	}
 	x := unrelatedSimilarity + (relatedSimilarity-unrelatedSimilarity)*(float64(c.near.cosine)-s.Unrelated)/(s.Related-s.Unrelated)
 	return squash(x)

@@ -27,7 +27,7 @@ func (r *searchRun) applyPhrases(ctx context.Context) error {
 	if r.query.Texts == nil {
 		return nil
 	}
-	quoted, rest := cutQuotes(cutText(r.query.Text, MaxQueryBytes))
+	quoted, rest := cutQuotes(Truncate(r.query.Text))
 	var list []phrase
 	for _, q := range quoted {
 		p := phrase{text: newPhraseText(q).text}

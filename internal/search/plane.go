@@ -3,6 +3,8 @@ package search
 import (
 	"slices"
 	"sync/atomic"
+
+	"granary.dev/granary/internal/search/simd"
 )
 
 // plane is a matrix of int8 rows. The rows are in memory or in a [rowFile], and may be spilled
@@ -51,11 +53,11 @@ func (p *plane) rows(from, to int, buf *[]int8) []int8 {
 // dot computes the dot products of q with len(out) rows.
 func (p *plane) dot(q []int16, from int, out []int32) {
 	if rows := p.memory.Load(); rows != nil {
-		dotRows(q, (*rows)[from*p.stride:(from+len(out))*p.stride], out)
+		simd.Dot(q, (*rows)[from*p.stride:(from+len(out))*p.stride], out)
 		return
 	}
 	p.file.Load().read(from, from+len(out), func(at int, rows []int8) {
-		dotRows(q, rows, out[at-from:][:len(rows)/p.stride])
+		simd.Dot(q, rows, out[at-from:][:len(rows)/p.stride])
 	})
 }
 

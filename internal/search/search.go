@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"granary.dev/granary/internal/search/simd"
 )
 
 // Search executes q on this view. It returns only these errors: ctx's error, errors that wrap
@@ -80,7 +82,7 @@ func (r *searchRun) execute(ctx context.Context) error {
 func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
 	v, plan := r.view, &r.result.Plan
 	r.result.Revision, r.result.view, r.result.scale = v.revision, v, r.query.Local.Scale
-	plan.Kernel = kernel()
+	plan.Kernel = simd.Name()
 	plan.Segments = len(v.segs)
 	clock := time.Now()
 	step := func(d *time.Duration) {

@@ -247,7 +247,7 @@ func FuzzQuery(f *testing.F) {
 			t.Fatal(err)
 		}
 		last := 0
-		for _, r := range search.Highlight(text, text, language) {
+		for _, r := range marksOf(text, text, language) {
 			if r.Start < last || r.End <= r.Start || r.End > len(text) {
 				t.Fatalf("range %v in %d bytes", r, len(text))
 			}

@@ -13,7 +13,7 @@ import (
 // SnippetWidth is the maximum width of a snippet in Latin letters, about three lines.
 const SnippetWidth = 300
 
-// Show returns the ranges of [Highlighter.Highlight] and the snippet of text to display. The
+// Show returns the merged, sorted ranges of text that match the query, and the snippet to display. The
 // snippet consists of the sentences that best match the query, and as many surrounding sentences
 // as fit. An overlong sentence is cut at line ends or between words. Without a match, the snippet
 // is the beginning of text. language is the language of text.
@@ -158,10 +158,8 @@ func (s *snippet) wordStart(at, limit int) int {
 // startsLetter reports whether text may be cut before its first byte.
 func startsLetter(text string) bool {
 	r, _ := utf8.DecodeRuneInString(text)
-	return text == "" || runeStart(text[0]) && !unicode.Is(unicode.M, r)
+	return text == "" || utf8.RuneStart(text[0]) && !unicode.Is(unicode.M, r)
 }
-
-func runeStart(c byte) bool { return c&0xC0 != 0x80 }
 
 // width returns the display width of text, in Latin letters.
 func width(text string) int {

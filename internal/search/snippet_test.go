@@ -82,10 +82,16 @@ func TestC5_TheHighlighterOfAResultMarksAsANewOneDoes(t *testing.T) {
 	for _, query := range []string{"rotating key", "the WHO and plan a", "qx-7130 cafe", `"keys are" plan`, "Haus keys"} {
 		res := find(t, v, words(query))
 		for _, language := range []string{"en", "de"} {
-			got, want := res.Highlighter(query).Highlight(text, language), search.Highlight(text, query, language)
-			if len(got) == 0 || !slices.Equal(got, want) {
+			got, _ := res.Highlighter(query).Show(text, language)
+			if want := marksOf(text, query, language); len(got) == 0 || !slices.Equal(got, want) {
 				t.Errorf("%s in %s: %v, want %v", query, language, got, want)
 			}
 		}
 	}
+}
+
+// marksOf returns the ranges of text that match a query.
+func marksOf(text, query, language string) []search.Range {
+	marks, _ := search.NewHighlighter(query).Show(text, language)
+	return marks
 }

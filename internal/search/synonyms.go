@@ -59,7 +59,7 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 	if r.query.Synonyms == nil {
 		return nil
 	}
-	_, text := cutQuotes(cutText(r.query.Text, MaxQueryBytes))
+	_, text := cutQuotes(Truncate(r.query.Text))
 	typed, words := newPhraseText(text), wordSequence(text)
 	out, seen, count := make(map[string][]alternative), make(map[[2]string]bool), 0
 	for i, word := range words {

@@ -54,7 +54,7 @@ func TestArabicIsFoundWithAndWithoutItsArticle_C5(t *testing.T) {
 	if got := found(t, indexOf(t, stemmed), "قمح"); len(got) != 1 {
 		t.Errorf("found %v", got)
 	}
-	if marks := search.Highlight(text, "قمح", "ar"); len(marks) != 1 || text[marks[0].Start:marks[0].End] != word {
+	if marks := marksOf(text, "قمح", "ar"); len(marks) != 1 || text[marks[0].Start:marks[0].End] != word {
 		t.Errorf("highlights %v", marks)
 	}
 	older := in("ar", "older", text)

@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"granary.dev/granary/internal/clip"
 )
 
 // The limits of a query's text.
@@ -76,7 +78,7 @@ func analyzeAll(text string, languages []string) []queryTerm {
 }
 
 func readQuery(text string, languages []string, all bool) *queryReader {
-	text = norm.NFC.String(cutText(text, MaxQueryBytes))
+	text = norm.NFC.String(Truncate(text))
 	q := &queryReader{all: all, seen: make(map[string]int), words: make([]queryTerm, 0, 10), names: !all && (strings.ToUpper(text) != text || utf8.RuneCountInString(text) < 4)}
 	q.stemmers, q.text = stemmersOf(languages), text
 	t := tokenizer{emit: q.addToken}
@@ -210,13 +212,5 @@ func (q *queryReader) keepFinalLetter() {
 	}
 }
 
-// cutText cuts s to at most n bytes at a rune boundary.
-func cutText(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !runeStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+// Truncate returns the part of a query that is read.
+func Truncate(query string) string { return clip.Bytes(query, MaxQueryBytes) }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/clip"
 )
 
 // Correction is a misspelled word of a query, and the word that replaced it.
@@ -36,7 +38,7 @@ const (
 //
 // The only error is ctx's.
 func (v *View) Correct(ctx context.Context, q Query) (out Corrected, err error) {
-	text := cutText(q.Text, MaxQueryBytes)
+	text := Truncate(q.Text)
 	suspects := slices.DeleteFunc(plainWords(text), func(w Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
 	if len(suspects) == 0 {
 		return out, nil
@@ -57,7 +59,7 @@ func Replace(query string, replacements map[string]string) (out Corrected) {
 		return out
 	}
 	var corrected strings.Builder
-	text, done := cutText(query, MaxQueryBytes), 0
+	text, done := Truncate(query), 0
 	for _, w := range plainWords(text) {
 		c := Correction{Original: text[w.Start:w.End], Corrected: replacements[text[w.Start:w.End]]}
 		if c.Corrected == "" {
@@ -237,7 +239,7 @@ func (r *searchRun) appendInflections(found []string, seg int, stem string, s *s
 		stemmedTail = 2 // final letters of a stem that may differ from the word
 	)
 	d := &r.view.segs[seg].seg.terms
-	prefix := cutText(stem, len(stem)-stemmedTail)
+	prefix := clip.Bytes(stem, len(stem)-stemmedTail)
 	for at, rest := range d.withPrefix(string(markSpelling) + prefix) {
 		word := prefix + string(rest)
 		if s.stem(word) == stem && editDistance(typed, word) <= maxEdits && r.isSpellingVisible(seg, d.list(at)) {

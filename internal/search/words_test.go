@@ -269,7 +269,7 @@ func TestPhrasesAreHighlightedWhole_K3(t *testing.T) {
 	text := "The fixed\u00adterm: a fixed term, and a term for contracts."
 	for query, want := range map[string]string{`"a fixed term" contract`: "a fixed term|contracts", `"term fixed"`: "fixed|term|term"} {
 		var got []string
-		for _, r := range search.Highlight(text, query, "en") {
+		for _, r := range marksOf(text, query, "en") {
 			got = append(got, text[r.Start:r.End])
 		}
 		if strings.Join(got, "|") != want {
