@@ -39,7 +39,7 @@ linters:
           list-mode: strict
           allow: [$gostd, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/tenant]
         pipeline:
-          files: ["**/internal/pipeline/**/*.go", "**/internal/search/*.go", "!$test"]
+          files: ["**/internal/pipeline/**/*.go", "**/internal/search/*.go", "**/internal/search/**/*.go", "!$test"]
           deny:
             - {pkg: granary.dev/granary/proto, desc: "plain functions know no transport"}
             - {pkg: granary.dev/granary/cluster, desc: "nothing imports upwards"}
@@ -47,6 +47,11 @@ linters:
             - {pkg: granary.dev/granary/storage, desc: "ports are declared beside their consumer"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: github.com/asynkron/protoactor-go, desc: "only in actors and cluster"}
+        search-parts:
+          files: ["**/internal/search/{analysis,filter,highlight}/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/search/analysis, granary.dev/granary/internal/search/english]
+          deny: [{pkg: granary.dev/granary/internal/search, desc: "the index imports these packages"}]
         # The readers of file formats, from the bottom up.
         parse-core:
           files: ["**/pipeline/parse/core/*.go", "!$test"]

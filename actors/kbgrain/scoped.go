@@ -62,7 +62,7 @@ func (g *kbGrain) checkSearchable(id, filter string) error {
 	if err != nil {
 		return err
 	}
-	if d.Live == nil || !parsed.MatchesDocument(storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, nil, nil)) {
+	if d.Live == nil || !storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, nil, nil).Matches(parsed) {
 		return kb.NoDocument(g.ID().ID, id)
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -177,13 +177,13 @@ func setOf[T comparable](list []T) map[T]bool {
 }
 
 // MatchesFilter evaluates a filter on the newest version of a document, which is what a list shows.
-func MatchesFilter(f *search.Filter, d *kb.Document) bool {
+func MatchesFilter(f *filter.Filter, d *kb.Document) bool {
 	if f == nil {
 		return true
 	}
 	content := d.Content
 	content.MediaType = cmp.Or(content.MediaType, d.MediaType)
-	return f.MatchesDocument(storeio.SegmentDoc(d, d.Version, "", content, nil, nil))
+	return storeio.SegmentDoc(d, d.Version, "", content, nil, nil).Matches(f)
 }
 
 // CountBatch counts the documents of a batch by state.

@@ -11,7 +11,7 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/topk"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -85,7 +85,7 @@ func parseOrder(r *granaryv1.ListDocumentsRequest) (o documentOrder, err error) 
 	}
 	field = strings.TrimSpace(field)
 	o = documentOrder{value: sortFields[field], descending: descending}
-	if key, ok := search.MetadataKey(field); ok {
+	if key, ok := filter.MetadataKey(field); ok {
 		o.value = func(d *kb.Document) (string, kb.ValueType) { return d.Metadata[key], d.Types[key] }
 	}
 	if o.value == nil {

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -20,16 +21,16 @@ const (
 
 // ParseDocumentFilter parses a filter that selects whole documents, and adds the filter of the
 // caller's scoped token. The error is a *kb.Error.
-func ParseDocumentFilter(text string, h *nodev1.Header) (*search.Filter, error) {
-	filter, err := search.ParseFilter(text)
+func ParseDocumentFilter(text string, h *nodev1.Header) (*filter.Filter, error) {
+	parsed, err := filter.Parse(text)
 	switch {
 	case err != nil:
 		return nil, filterError(err)
-	case filter.RefersToPages():
+	case parsed.RefersToPages():
 		return nil, filterError(errors.New("the field page can be used only in a search"))
 	}
 	scope, err := ParseScopeFilter(h.GetScopedCaller().GetFilter())
-	return scope.And(filter), err
+	return scope.And(parsed), err
 }
 
 // Browser answers one request for suggestions or facets from the committed index. It reads neither
@@ -60,11 +61,11 @@ func (b *Browser) read(f func(*search.View)) error {
 	return nil
 }
 
-// Suggest completes the query of a request. filter replaces the request's.
-func (b *Browser) Suggest(r *granaryv1.SuggestRequest, filter *search.Filter) (*granaryv1.SuggestResponse, error) {
+// Suggest completes the query of a request. f replaces the request's filter.
+func (b *Browser) Suggest(r *granaryv1.SuggestRequest, f *filter.Filter) (*granaryv1.SuggestResponse, error) {
 	out := &granaryv1.SuggestResponse{Revision: b.target.Revision}
 	err := b.read(func(v *search.View) {
-		for _, s := range v.Suggest(r.GetQuery(), filter, int(cmp.Or(r.GetLimit(), defaultSuggestions))) {
+		for _, s := range v.Suggest(r.GetQuery(), f, int(cmp.Or(r.GetLimit(), defaultSuggestions))) {
 			out.Suggestions = append(out.Suggestions, &granaryv1.Suggestion{Text: s.Text, Kind: granaryv1.SuggestionKind(s.Kind + 1),
 				Document: wire.DocumentName(b.target.KB, s.DocumentID), DisplayName: s.Name, Chunk: int32(s.Chunk)})
 		}

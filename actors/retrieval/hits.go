@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/highlight"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -102,7 +103,7 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 		ranges[i].Start, ranges[i].End = int32(r.Start), int32(r.End)
 		out.Highlights[i] = &ranges[i]
 	}
-	out.SnippetHtml = search.Mark(row.Text, part, marks)
+	out.SnippetHtml = highlight.Mark(row.Text, part, marks)
 	return out
 }
 

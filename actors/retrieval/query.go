@@ -14,6 +14,8 @@ import (
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
+	"granary.dev/granary/internal/search/highlight"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -24,7 +26,7 @@ import (
 type Query struct {
 	searcher   *Searcher
 	request    *granaryv1.SearchRequest
-	filter     *search.Filter
+	filter     *filter.Filter
 	embeddings []*nodev1.QueryEmbedding // that came with the request
 	part       *nodev1.SearchPart       // nil: the search stands alone
 
@@ -62,7 +64,7 @@ type Query struct {
 	// The progress of the search.
 	language     string
 	local        search.LocalModel // set if the model is a local one
-	highlighter  *search.Highlighter
+	highlighter  *highlight.Highlighter
 	corrected    search.Corrected
 	counted      bool   // the rate limit was charged
 	fallback     string // the response's fallback_used

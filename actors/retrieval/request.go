@@ -13,13 +13,14 @@ import (
 	"granary.dev/granary/internal/domain/quality/searchlog"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func filterError(err error) error {
 	why := err.Error()
-	if f, ok := errors.AsType[*search.FilterError](err); ok {
+	if f, ok := errors.AsType[*filter.Error](err); ok {
 		why = fmt.Sprintf("%s (at byte %d)", f.Message, f.Position)
 	}
 	out := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "invalid filter: %s", why)
@@ -33,7 +34,7 @@ type Request struct {
 	Embeddings []*nodev1.QueryEmbedding // computed by the node that received the request; may be empty
 	Part       *nodev1.SearchPart       // nil: the search stands alone
 	request    *granaryv1.SearchRequest
-	filter     *search.Filter
+	filter     *filter.Filter
 
 	scopeFilter string // of a scoped token; included in filter
 	endUser     bool   // see [kb.IsEndUser]
@@ -48,11 +49,11 @@ func Parse(r *granaryv1.SearchRequest) (Request, error) {
 	if err := kb.ConfigError(override.Violations(nil)); err != nil {
 		return Request{}, err
 	}
-	filter, err := search.ParseFilter(r.GetFilter())
+	parsed, err := filter.Parse(r.GetFilter())
 	if err != nil {
 		return Request{}, filterError(err)
 	}
-	return Request{Override: override, request: r, filter: filter}, nil
+	return Request{Override: override, request: r, filter: parsed}, nil
 }
 
 // Target is the committed state of a knowledge base that one search runs on.

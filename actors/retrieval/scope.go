@@ -5,23 +5,23 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/tenant"
-	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // ParseScopeFilter parses the filter of a scoped token. It must select whole documents, because the token
 // can open the documents that it finds. The error is a *kb.Error.
-func ParseScopeFilter(text string) (*search.Filter, error) {
-	filter, err := search.ParseFilter(text)
+func ParseScopeFilter(text string) (*filter.Filter, error) {
+	parsed, err := filter.Parse(text)
 	switch {
 	case err != nil:
 		return nil, filterError(err)
-	case filter == nil && text != "": // probably a template that was not filled in; it would match everything
+	case parsed == nil && text != "": // probably a template that was not filled in; it would match everything
 		return nil, filterError(errors.New("the filter of a scoped token is blank; omit it to allow all documents"))
-	case filter.RefersToPages():
+	case parsed.RefersToPages():
 		return nil, filterError(errors.New("the filter of a scoped token cannot use the field page"))
 	}
-	return filter, nil
+	return parsed, nil
 }
 
 // Restrict applies the limits of the caller's credential: the filter of a scoped token, and the share of the

@@ -9,7 +9,8 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/highlight"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 	blockChunks = 64
 	// chunkBytes is the approximate size of a cached chunk without its texts.
 	chunkBytes = 224
-	// prepareAfterUses is the number of cache hits after which a chunk is worth tokenizing into a [search.Passage].
+	// prepareAfterUses is the number of cache hits after which a chunk is worth tokenizing into a [highlight.Passage].
 	prepareAfterUses = 8
 )
 
@@ -57,7 +58,7 @@ func (c *TextCache) End() {
 // cachedChunk is a chunk loaded for a response.
 type cachedChunk struct {
 	journal.Chunk
-	passage *search.Passage // nil: the text is tokenized for each query
+	passage *highlight.Passage // nil: the text is tokenized for each query
 	uses    atomic.Int32
 }
 
@@ -86,7 +87,7 @@ func packChunks(rows []journal.Chunk) []*cachedChunk {
 }
 
 // highlight returns the ranges that match the query, and the range of the snippet.
-func (t *cachedChunk) highlight(h *search.Highlighter) (marks []search.Range, part search.Range) {
+func (t *cachedChunk) highlight(h *highlight.Highlighter) (marks []analysis.Range, part analysis.Range) {
 	if t.passage != nil {
 		return h.ShowPassage(t.passage)
 	}
@@ -141,7 +142,7 @@ func (s textSession) find(ref journal.ChunkRef) *cachedChunk {
 	if t == nil || t.passage != nil || t.uses.Add(1) != prepareAfterUses {
 		return t
 	}
-	if p := search.NewPassage(t.Text, t.Language); p != nil {
+	if p := highlight.NewPassage(t.Text, t.Language); p != nil {
 		t = &cachedChunk{Chunk: t.Chunk, passage: p}
 		s.add(blockOf(ref), t)
 	}

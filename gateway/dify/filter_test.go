@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 )
 
 func filterOf(t *testing.T, text string) (string, error) {
@@ -40,7 +40,7 @@ func TestL1_ConditionsOfDifyAreFilters(t *testing.T) {
 		if err != nil || got != want {
 			t.Errorf("%s is %s (%v), want %s", in, got, err, want)
 		}
-		if _, err := search.ParseFilter(got); err != nil {
+		if _, err := filter.Parse(got); err != nil {
 			t.Errorf("%s: %v", got, err)
 		}
 	}
@@ -65,10 +65,10 @@ func FuzzConditionIsOneComparison(f *testing.F) {
 	f.Add(`\`, `\"`, "end with")
 	f.Fuzz(func(t *testing.T, name, value, operator string) {
 		text, err := condition{names{name}, operator, value}.filter()
-		if err != nil || len(text) > search.MaxFilterBytes || !utf8.ValidString(text) || operator == "in" || operator == "not in" {
+		if err != nil || len(text) > filter.MaxBytes || !utf8.ValidString(text) || operator == "in" || operator == "not in" {
 			return
 		}
-		if _, err := search.ParseFilter(text); err != nil {
+		if _, err := filter.Parse(text); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
 		plain, err := condition{names{"k"}, operator, "v"}.filter()

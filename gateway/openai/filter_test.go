@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/gateway/openai/wire"
-	"granary.dev/granary/internal/search"
+	searchfilter "granary.dev/granary/internal/search/filter"
 )
 
 func filterText(t *testing.T, text string) (string, error) {
@@ -36,7 +36,7 @@ func TestL1_FiltersMeanTheSameInTheLanguageOfTheAPI(t *testing.T) {
 		if err != nil || got != want {
 			t.Errorf("%s\n is   %s (%v)\n want %s", from, got, err, want)
 		}
-		if _, err := search.ParseFilter(got); err != nil {
+		if _, err := searchfilter.Parse(got); err != nil {
 			t.Errorf("%s: the API does not read %s: %v", from, got, err)
 		}
 	}
@@ -68,10 +68,10 @@ func FuzzFilterIsReadAsItIsWritten(f *testing.F) {
 			t.Fatal(err)
 		}
 		got, err := filterText(t, string(data))
-		if key == "" || err != nil || len(got) > search.MaxFilterBytes {
+		if key == "" || err != nil || len(got) > searchfilter.MaxBytes {
 			return
 		}
-		if parsed, err := search.ParseFilter(got); err != nil || parsed == nil {
+		if parsed, err := searchfilter.Parse(got); err != nil || parsed == nil {
 			t.Errorf("%q %q becomes %q: %v", key, value, got, err)
 		}
 	})

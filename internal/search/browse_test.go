@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/searchtest"
 )
 
@@ -33,16 +34,16 @@ func indexInBatches(tb testing.TB, docs []search.SegmentDoc, size int) *search.I
 	return x
 }
 
-func parsedFilter(tb testing.TB, text string) *search.Filter {
+func parsedFilter(tb testing.TB, text string) *filter.Filter {
 	tb.Helper()
-	f, err := search.ParseFilter(text)
+	f, err := filter.Parse(text)
 	if err != nil {
 		tb.Fatalf("%s: %v", text, err)
 	}
 	return f
 }
 
-func facetFields(names ...string) (out []search.FacetField) {
+func facetFields(names ...string) (out []filter.Field) {
 	for _, name := range names {
 		f, _ := search.ParseFacetField(name)
 		out = append(out, f)
@@ -58,9 +59,9 @@ func outlined(id, name, title string, headings ...string) search.SegmentDoc {
 	return d
 }
 
-func suggested(v *search.View, query string, filter *search.Filter) string {
+func suggested(v *search.View, query string, f *filter.Filter) string {
 	var out []string
-	for _, s := range v.Suggest(query, filter, 5) {
+	for _, s := range v.Suggest(query, f, 5) {
 		out = append(out, fmt.Sprintf("%s@%s#%d", s.Text, s.DocumentID, s.Chunk))
 	}
 	return strings.Join(out, "|")
@@ -76,7 +77,7 @@ func TestListFiltersMatchWholeItems_L5(t *testing.T) {
 		`metadata.tags ALL [devops, 7]`: true, `metadata.tags ALL [devops, x]`: false, `metadata.none : "*"`: false, `metadata : none`: true,
 		`metadata.team ALL [ops]`: true, `metadata.team : op`: true, `metadata.team = ALL`: false,
 	} {
-		if got := parsedFilter(t, filter).MatchesDocument(d); got != want {
+		if got := d.Matches(parsedFilter(t, filter)); got != want {
 			t.Errorf("%s: %v, want %v", filter, got, want)
 		}
 	}
@@ -129,7 +130,7 @@ func TestIgnoringCaseCoversTheFinalSigma_L5(t *testing.T) {
 		d.Metadata = map[string]string{"street": text}
 		v := indexInBatches(t, []search.SegmentDoc{d}, 1).View()
 		values := v.Facets(search.FacetQuery{Fields: facetFields("metadata.street"), MaxValues: 1, ValuePrefix: typed}).Facets[0].Values
-		if got, matches := suggested(v, typed, nil), parsedFilter(t, `title : "`+typed+`"`).MatchesDocument(d); got == "" || !matches || len(values) != 1 {
+		if got, matches := suggested(v, typed, nil), d.Matches(parsedFilter(t, `title : "`+typed+`"`)); got == "" || !matches || len(values) != 1 {
 			t.Errorf("%s: suggestions %q, filter %t, facet values %v", typed, got, matches, values)
 		}
 	}
@@ -165,10 +166,10 @@ func browseCorpus(n, headings int, phrase func(words int) string) []search.Segme
 }
 
 // countNaively is the reference for the values of a metadata facet.
-func countNaively(docs []search.SegmentDoc, f *search.Filter, key string, limit int) (out []search.FacetValue) {
+func countNaively(docs []search.SegmentDoc, f *filter.Filter, key string, limit int) (out []search.FacetValue) {
 	counts := make(map[string]int)
 	for _, d := range docs {
-		if text, ok := d.Metadata[key]; ok && f.MatchesDocument(d) {
+		if text, ok := d.Metadata[key]; ok && d.Matches(f) {
 			for _, v := range slices.Compact(slices.Sorted(strings.SplitSeq(strings.Trim(text, `["]`), `","`))) {
 				counts[v]++
 			}
@@ -200,7 +201,7 @@ func TestFacetsEqualANaiveCountAndSuggestionsIgnoreSegments_L5(t *testing.T) {
 	for _, text := range []string{"", `metadata.team = moved`, `metadata.team != t1 AND (metadata.year >= 2010 OR metadata.tags ALL [g1, g2])`,
 		`language != en AND type : "*3"`, `language < en`, `NOT metadata : team OR name : "ab*"`, `metadata.absent = 1`} {
 		f := parsedFilter(t, text)
-		matching := slices.DeleteFunc(slices.Clone(docs), func(d search.SegmentDoc) bool { return !f.MatchesDocument(d) })
+		matching := slices.DeleteFunc(slices.Clone(docs), func(d search.SegmentDoc) bool { return !d.Matches(f) })
 		got := x.View().Facets(search.FacetQuery{Fields: facetFields("metadata.team", `metadata."tags"`), Filter: f, MaxValues: 4})
 		for i, key := range []string{"team", "tags"} {
 			if want := countNaively(docs, f, key, 4); got.Documents != len(matching) || !slices.Equal(got.Facets[i].Values, want) {

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"golang.org/x/text/unicode/norm"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // BuildSegment analyses documents and builds a segment from them. It is pure and meant to run
@@ -72,12 +73,12 @@ type builder struct {
 	table     rowRecorder
 	touched   []uint32 // ids with a frequency
 	length    int
-	tokenizer tokenizer
+	tokenizer analysis.Tokenizer
 }
 
 // vocabulary maps the words seen so far in one language to the ids of their terms.
 type vocabulary struct {
-	stemmer *stemmer
+	stemmer *analysis.Stemmer
 	known   map[string]indexedWord
 }
 
@@ -90,7 +91,7 @@ type indexedWord struct {
 func newBuilder() *builder {
 	b := &builder{ids: make(map[string]uint32), vocabularies: make(map[string]*vocabulary)}
 	b.seg.docStart = []uint32{0}
-	b.tokenizer.emit = b.addToken
+	b.tokenizer.Emit = b.addToken
 	return b
 }
 
@@ -106,7 +107,7 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
 	}
 	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
-		language: d.Language, created: nanos(d.Created), outline: outlineOf(d.Title, d.Chunks)})
+		language: d.Language, created: filter.Nanos(d.Created), outline: outlineOf(d.Title, d.Chunks)})
 	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
 	for i := range d.Chunks {
 		c := &d.Chunks[i]
@@ -125,20 +126,6 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	}
 	b.seg.docStart = append(b.seg.docStart, b.chunk)
 	return nil
-}
-
-// nanos returns t in Unix nanoseconds, clamped to the range of int64 (years 1678 to 2262). The
-// zero time gives 0.
-func nanos(t time.Time) int64 {
-	switch {
-	case t.IsZero():
-		return 0
-	case t.Year() < 1678:
-		return math.MinInt64
-	case t.Year() > 2261:
-		return math.MaxInt64
-	}
-	return t.UnixNano()
 }
 
 // addChunk counts the words of a chunk, of its headings and of the document's title. Headings and
@@ -179,53 +166,53 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 func (b *builder) setLanguage(language string) {
 	b.words = b.vocabularies[language]
 	if b.words == nil {
-		b.words = &vocabulary{stemmer: newStemmer(language), known: make(map[string]indexedWord)}
+		b.words = &vocabulary{stemmer: analysis.NewStemmer(language), known: make(map[string]indexedWord)}
 		b.vocabularies[language] = b.words
 	}
 }
 
-func (b *builder) addToken(t token) {
-	if t.counted {
+func (b *builder) addToken(t analysis.Token) {
+	if t.Counted {
 		b.length++
 	}
 	if len(b.table.rows) > 0 {
-		b.table.moveTo(t.start)
+		b.table.moveTo(t.Start)
 	}
-	if t.acronym {
-		b.countOncePerDocument(b.id(string(markAcronym) + b.text[t.start:t.end]))
+	if t.Acronym {
+		b.countOncePerDocument(b.id(string(analysis.MarkAcronym) + b.text[t.Start:t.End]))
 	}
-	if !t.stem && (t.dense || isASCII(string(t.text))) {
-		id, ok := b.ids[string(t.text)]
+	if !t.Stem && (t.Dense || analysis.IsASCII(string(t.Text))) {
+		id, ok := b.ids[string(t.Text)]
 		if !ok {
-			id = b.id(string(t.text))
+			id = b.id(string(t.Text))
 		}
 		b.count(id)
 		return
 	}
-	w, ok := b.words.known[string(t.text)]
-	if !ok || t.stem && t.counted && w.spelling == 0 && len(t.text) >= minSpellingBytes {
+	w, ok := b.words.known[string(t.Text)]
+	if !ok || t.Stem && t.Counted && w.spelling == 0 && len(t.Text) >= analysis.MinSpellingBytes {
 		w = b.addWord(t)
 	}
 	for _, id := range b.wordTerms[w.from:w.to] {
 		b.count(id)
 	}
-	if t.counted && w.spelling != 0 {
+	if t.Counted && w.spelling != 0 {
 		b.countOncePerDocument(w.spelling - 1)
 	}
 }
 
 // addWord adds the word of a token to the current vocabulary.
-func (b *builder) addWord(t token) indexedWord {
-	spelling := string(markSpelling) + string(t.text)
+func (b *builder) addWord(t analysis.Token) indexedWord {
+	spelling := string(analysis.MarkSpelling) + string(t.Text)
 	word, w := spelling[1:], indexedWord{from: uint32(len(b.wordTerms))}
-	if isASCII(word) {
-		b.wordTerms = append(b.wordTerms, b.id(b.words.stemmer.root(word, t.stem)))
+	if analysis.IsASCII(word) {
+		b.wordTerms = append(b.wordTerms, b.id(b.words.stemmer.Root(word, t.Stem)))
 	} else {
-		for _, term := range b.words.stemmer.terms(word, t.stem) {
+		for _, term := range b.words.stemmer.Terms(word, t.Stem) {
 			b.wordTerms = append(b.wordTerms, b.id(term))
 		}
 	}
-	if w.to = uint32(len(b.wordTerms)); t.stem && t.counted && len(word) >= minSpellingBytes {
+	if w.to = uint32(len(b.wordTerms)); t.Stem && t.Counted && len(word) >= analysis.MinSpellingBytes {
 		w.spelling = 1 + b.id(spelling)
 	}
 	b.words.known[word] = w
@@ -253,7 +240,7 @@ func (b *builder) countOncePerDocument(id uint32) {
 // analyze counts the words of a text in NFC.
 func (b *builder) analyze(text string) {
 	b.text = text
-	b.tokenizer.run(text)
+	b.tokenizer.Run(text)
 }
 
 func (b *builder) id(term string) uint32 {

@@ -1,9 +1,106 @@
 package search
 
-import "granary.dev/granary/internal/domain/kb"
+import (
+	"sync"
+	"sync/atomic"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/filter"
+	"granary.dev/granary/internal/search/suggest"
+)
+
+// browseIndex holds what facets and suggestions need of a segment. Each part is built on first
+// use, so an index that serves only searches pays nothing.
+type browseIndex struct {
+	columns      derived[columns]
+	dictionaries [suggestionKinds]derived[*suggest.Dictionary]
+}
+
+func (b *browseIndex) bytes() int64 {
+	n := b.columns.bytes.Load()
+	for i := range b.dictionaries {
+		n += b.dictionaries[i].bytes.Load()
+	}
+	return n
+}
+
+// derived is a value that is computed from the documents of a segment, and again after they change.
+type derived[T any] struct {
+	changes atomic.Uint64
+	bytes   atomic.Int64
+
+	mu      sync.Mutex // held while the value is built
+	value   T
+	builtAt uint64 // changes plus one; 0: never
+}
+
+// invalidate records a change that has already been made. It never blocks.
+func (d *derived[T]) invalidate() { d.changes.Add(1) }
+
+// get returns a value that reflects all changes before the call. build also returns the value's size.
+func (d *derived[T]) get(build func() (T, int64)) T {
+	needed := d.changes.Load()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.builtAt <= needed {
+		d.builtAt = d.changes.Load() + 1
+		value, size := build()
+		d.value = value
+		d.bytes.Store(size)
+	}
+	return d.value
+}
+
+// selectDocuments returns the live documents of a segment that match a filter, which may be nil.
+// The filter must not refer to pages.
+func (s *segView) selectDocuments(f *filter.Filter) bitmap {
+	live := s.deadDocs.without(len(s.seg.docs))
+	if f == nil {
+		return live
+	}
+	return s.seg.selectAmong(live, f.Root())
+}
+
+// selectAmong returns the candidates that match a condition, as a new set. It evaluates conditions
+// on columns once per distinct value, and the others once per candidate.
+func (s *Segment) selectAmong(candidates bitmap, condition filter.Node) bitmap {
+	out := newBitmap(len(s.docs))
+	switch n := condition.(type) {
+	case filter.AllOf:
+		out = candidates
+		for _, part := range n {
+			out = s.selectAmong(out, part)
+		}
+		return out
+	case filter.AnyOf:
+		for _, part := range n {
+			for i, word := range s.selectAmong(candidates, part) {
+				out[i] |= word
+			}
+		}
+		return out
+	case filter.Not:
+		for i, word := range s.selectAmong(candidates, n.Node) {
+			out[i] = candidates[i] &^ word
+		}
+		return out
+	case filter.ValueCondition:
+		if field, ok := n.Column(); ok {
+			s.columns()[field].selectInto(out, candidates, func(v columnValue) bool { return n.MatchValue(v.text, v.typ, v.inList) })
+			return out
+		}
+	}
+	var d filter.Document
+	for doc, ok := candidates.next(0); ok; doc, ok = candidates.next(doc + 1) {
+		if s.readFields(doc, &d); condition.Match(&d, 0) {
+			out.set(doc)
+		}
+	}
+	return out
+}
 
 // columns holds the dictionary-encoded values of each field that a segment's documents have.
-type columns map[FacetField]*column
+type columns map[filter.Field]*column
 
 // column has one cell for each value of each document, so a rare key takes little memory.
 type column struct {
@@ -34,19 +131,19 @@ func (s *Segment) buildColumns() (columns, int64) {
 			languages.add(doc, columnValue{text: l, typ: kb.ValueText})
 		}
 		for _, e := range s.descs[i].Load().metadata {
-			b := byKey[e.key]
+			b := byKey[e.Key]
 			if b == nil {
 				b = new(columnBuilder)
-				byKey[e.key] = b
+				byKey[e.Key] = b
 			}
-			for text, typ := range kb.MetadataValues(e.value, e.typ) {
-				b.add(doc, columnValue{text: text, typ: typ, inList: e.typ == kb.ValueList})
+			for text, typ := range kb.MetadataValues(e.Value, e.Type) {
+				b.add(doc, columnValue{text: text, typ: typ, inList: e.Type == kb.ValueList})
 			}
 		}
 	}
-	out := columns{{field: fieldType}: types.finish(), {field: fieldLanguage}: languages.finish()}
+	out := columns{{Kind: filter.KindType}: types.finish(), {Kind: filter.KindLanguage}: languages.finish()}
 	for key, b := range byKey {
-		out[FacetField{fieldMetadata, key}] = b.finish()
+		out[filter.Field{Kind: filter.KindMetadata, Key: key}] = b.finish()
 	}
 	var size int
 	for _, c := range out {
@@ -115,4 +212,51 @@ func (c *column) countDocuments(selected bitmap) (n int) {
 		}
 	}
 	return n
+}
+
+// matchingChunks evaluates a filter over the live documents of a segment. It evaluates each
+// chunk only if a condition refers to pages.
+func (s *segView) matchingChunks(f *filter.Filter) bitmap {
+	var d filter.Document
+	out := newBitmap(s.seg.Chunks())
+	for i := range s.seg.docs {
+		if s.deadDocs.has(uint32(i)) {
+			continue
+		}
+		s.seg.readFields(uint32(i), &d)
+		from, to := s.seg.docStart[i], s.seg.docStart[i+1]
+		if !f.RefersToPages() {
+			if f.Root().Match(&d, 0) {
+				out.setRange(from, to)
+			}
+			continue
+		}
+		for c := from; c < to; c++ {
+			if f.Root().Match(&d, s.seg.page(c)) {
+				out.set(c)
+			}
+		}
+	}
+	return out
+}
+
+// readFields fills to with the fields of a document.
+func (s *Segment) readFields(doc uint32, to *filter.Document) {
+	d, desc := &s.docs[doc], s.descs[doc].Load()
+	to.ID, to.Title, to.MediaType, to.Language, to.Created = d.id, d.title, d.mediaType, d.language, d.created
+	to.Name, to.Version, to.Metadata = desc.name, desc.version, desc.metadata
+}
+
+// Matches evaluates a filter that does not refer to pages on a document outside an index. f may be nil.
+func (d SegmentDoc) Matches(f *filter.Filter) bool {
+	if f == nil {
+		return true
+	}
+	fields := filter.Document{ID: d.ID, Name: d.Name, Title: d.Title, MediaType: d.MediaType, Language: d.Language, Version: d.Version, Created: filter.Nanos(d.Created)}
+	for _, key := range f.Keys() {
+		if value, ok := d.Metadata[key]; ok {
+			fields.Metadata = append(fields.Metadata, filter.Entry{Key: key, Value: value, Type: d.Types[key]})
+		}
+	}
+	return f.Root().Match(&fields, 0)
 }

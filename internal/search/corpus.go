@@ -25,7 +25,7 @@ func (v *View) Count(ctx context.Context, q Query) (Corpus, error) {
 	out := Corpus{Chunks: int64(v.population()), Length: v.total, Frequencies: make(map[string]int64)}
 	terms := r.expand(r.analyze())
 	for _, t := range terms {
-		out.Frequencies[t.word] = int64(t.df)
+		out.Frequencies[t.Word] = int64(t.df)
 	}
 	r.terms, _ = weighTerms(terms)
 	r.findSoleMatch()
@@ -53,7 +53,7 @@ func (r *searchRun) useCorpus(terms []wordTerm) []wordTerm {
 	}
 	for i := range terms {
 		t := &terms[i]
-		t.df = max(t.df, int(c.Frequencies[t.word]))
+		t.df = max(t.df, int(c.Frequencies[t.Word]))
 		t.idf = idf(t.df, max(t.df, int(c.Chunks)))
 	}
 	return terms

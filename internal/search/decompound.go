@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // German, Dutch and the Nordic languages write compounds as one word. Splitting them at indexing
@@ -81,9 +83,9 @@ func (c *compoundIndex) build(d *termDict) {
 	var terms []uint32
 	var words []string
 	size := 0
-	for i, word := range d.withPrefix(string(markSpelling)) {
+	for i, word := range d.withPrefix(string(analysis.MarkSpelling)) {
 		if len(word) >= minPartLetters+minOtherLetters && c.occursIn(d.list(i), nil) {
-			terms, words, size = append(terms, uint32(i)), append(words, stripAccents(string(word))), size+len(word)
+			terms, words, size = append(terms, uint32(i)), append(words, analysis.StripAccents(string(word))), size+len(word)
 		}
 	}
 	c.starts = make([]uint32, 1<<bits.Len(uint(size/16))+1)
@@ -142,7 +144,7 @@ func (s *Segment) compoundBytes() int64 {
 	if share == 0 || d.len() == 0 {
 		return 0
 	}
-	spellings := d.offsets[d.search(string(markSpelling+1))] - d.offsets[d.search(string(markSpelling))]
+	spellings := d.offsets[d.search(string(analysis.MarkSpelling+1))] - d.offsets[d.search(string(analysis.MarkSpelling))]
 	return 3 * int64(spellings) * int64(share) / int64(s.Chunks())
 }
 
@@ -159,7 +161,7 @@ func withoutEnding(word string) string {
 // compoundsWith returns the words of visible documents that have a query word as a part.
 func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
 	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(r.view.population())
-	if !t.stem || t.derived != 0 || frequent || utf8.RuneCountInString(t.word) < minPartLetters {
+	if !t.Stem || t.Derived != 0 || frequent || utf8.RuneCountInString(t.Word) < minPartLetters {
 		return nil
 	}
 	word, base := "", ""
@@ -170,7 +172,7 @@ func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
 			continue
 		}
 		if word == "" {
-			word = stripAccents(t.word)
+			word = analysis.StripAccents(t.Word)
 			base = withoutEnding(word)
 		}
 		terms := c.candidates(base)
@@ -179,7 +181,7 @@ func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
 				continue
 			}
 			compound := string(s.terms.term(int(term))[1:])
-			if hasPart(stripAccents(compound), word, base) && c.occursIn(s.terms.list(int(term)), r.allowed[i]) {
+			if hasPart(analysis.StripAccents(compound), word, base) && c.occursIn(s.terms.list(int(term)), r.allowed[i]) {
 				found = append(found, compound)
 			}
 		}
@@ -217,9 +219,9 @@ func canBePart(rest string) bool {
 
 // splitCompound returns the first and last part of a query word, if they are words of visible
 // documents. A word that the index contains is split only if these two make up all of it.
-func (r *searchRun) splitCompound(t *wordTerm) (parts []queryTerm) {
-	word := t.word
-	if !t.stem || t.whole || len(word) < 2*minPartLetters ||
+func (r *searchRun) splitCompound(t *wordTerm) (parts []analysis.QueryTerm) {
+	word := t.Word
+	if !t.Stem || t.Whole || len(word) < 2*minPartLetters ||
 		!slices.ContainsFunc(r.view.segs, func(s segView) bool { return s.seg.compounds().chunks != nil }) {
 		return nil
 	}
@@ -237,7 +239,7 @@ func (r *searchRun) splitCompound(t *wordTerm) (parts []queryTerm) {
 	complete := first != "" && last != "" && len(word)-len(first)-len(last) <= maxLinkLetters
 	for _, part := range []string{first, last} {
 		if complete || len(part) >= minLonePartLetters && !r.isKnown(t) {
-			parts = append(parts, r.plainTerm(queryTerm{word: part, part: true, derived: derivedPart}))
+			parts = append(parts, r.plainTerm(analysis.QueryTerm{Word: part, Part: true, Derived: analysis.DerivedPart}))
 		}
 	}
 	return parts
@@ -245,7 +247,7 @@ func (r *searchRun) splitCompound(t *wordTerm) (parts []queryTerm) {
 
 // isPartWord reports whether a visible document in a language with compounds has an inflection of base.
 func (r *searchRun) isPartWord(base string) bool {
-	prefix := string(markSpelling) + base
+	prefix := string(analysis.MarkSpelling) + base
 	for i := range r.view.segs {
 		s := r.view.segs[i].seg
 		if s.compounds().chunks == nil {

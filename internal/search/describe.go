@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // Description holds the attributes of a document that can change without reindexing it.
@@ -20,38 +21,24 @@ type Description struct {
 type storedDescription struct {
 	version  int64
 	name     string
-	metadata []metadataEntry // sorted by key
-}
-
-type metadataEntry struct {
-	key, value string
-	typ        kb.ValueType // 0: text
+	metadata []filter.Entry // sorted by key
 }
 
 func newDescription(d Description) *storedDescription {
 	out := &storedDescription{version: d.Version, name: d.Name}
 	for key, value := range d.Metadata {
-		out.metadata = append(out.metadata, metadataEntry{key, value, d.Types[key]})
+		out.metadata = append(out.metadata, filter.Entry{Key: key, Value: value, Type: d.Types[key]})
 	}
-	slices.SortFunc(out.metadata, func(a, b metadataEntry) int { return cmp.Compare(a.key, b.key) })
+	slices.SortFunc(out.metadata, func(a, b filter.Entry) int { return cmp.Compare(a.Key, b.Key) })
 	return out
 }
 
 // equals reports whether now has the same content as d.
 func (d *storedDescription) equals(now Description) bool {
-	return d.version == now.Version && d.name == now.Name && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p metadataEntry) bool {
-		value, there := now.Metadata[p.key]
-		return !there || value != p.value || now.Types[p.key] != p.typ
+	return d.version == now.Version && d.name == now.Name && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p filter.Entry) bool {
+		value, there := now.Metadata[p.Key]
+		return !there || value != p.Value || now.Types[p.Key] != p.Type
 	})
-}
-
-// lookup returns a metadata entry, or nil if the key is absent.
-func (d *storedDescription) lookup(key string) *metadataEntry {
-	i, found := slices.BinarySearchFunc(d.metadata, key, func(p metadataEntry, k string) int { return cmp.Compare(p.key, k) })
-	if !found {
-		return nil
-	}
-	return &d.metadata[i]
 }
 
 // descriptions holds the description of each document in a segment. Each is replaced atomically.

@@ -9,11 +9,12 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 )
 
-func filtered(t *testing.T, v *search.View, filter string) int {
+func filtered(t *testing.T, v *search.View, text string) int {
 	t.Helper()
-	f, err := search.ParseFilter(filter)
+	f, err := filter.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,9 @@
 // BM25 keyword search, vector search over int8 vectors and 1-bit codes, filters, fusion and query
 // plans.
 //
+// Its packages analysis, filter and highlight hold what needs no index: text analysis, the filter
+// language, and snippets.
+//
 // The journal and the store are the source of truth. The index is built from their chunks or
 // loaded from a snapshot, and carries the revision that its owner gave it. It stores no text: a
 // hit is a reference (document, version, attempt, ordinal) for which the owner reads the text. A

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // A query of one word asks for that word. If only one document has it, that document comes first,
@@ -27,10 +29,10 @@ func (m *soleMatch) add(v *View, chunk uint32) {
 // singleWord returns the query's only word. A compound or code counts as one.
 func (r *searchRun) singleWord() *wordTerm {
 	text := strings.TrimSpace(r.query.Text)
-	if len(r.terms) == 0 || r.terms[0].part || r.terms[0].derived != 0 || r.terms[0].prefix || strings.ContainsFunc(text, unicode.IsSpace) {
+	if len(r.terms) == 0 || r.terms[0].Part || r.terms[0].Derived != 0 || r.terms[0].Prefix || strings.ContainsFunc(text, unicode.IsSpace) {
 		return nil
 	}
-	if slices.ContainsFunc(r.terms[1:], func(t wordTerm) bool { return !t.part && !t.whole && t.derived == 0 }) {
+	if slices.ContainsFunc(r.terms[1:], func(t wordTerm) bool { return !t.Part && !t.Whole && t.Derived == 0 }) {
 		return nil
 	}
 	return &r.terms[0]
@@ -53,9 +55,9 @@ func (r *searchRun) findSoleMatch() {
 	if t == nil {
 		return
 	}
-	term := t.word
-	if t.stem && !t.whole && len(term) >= minSpellingBytes {
-		term = string(markSpelling) + term
+	term := t.Word
+	if t.Stem && !t.Whole && len(term) >= analysis.MinSpellingBytes {
+		term = string(analysis.MarkSpelling) + term
 	}
 	for i := range r.view.segs {
 		s := &r.view.segs[i]
@@ -69,8 +71,8 @@ func (r *searchRun) findSoleMatch() {
 	}
 	for i := 0; i < len(t.named) && r.sole.documents < 2; i++ {
 		s := &r.view.segs[t.named[i].seg]
-		name := newPhraseText(s.seg.descs[t.named[i].doc].Load().name)
-		if chunk, ok := r.firstAllowedOf(t.named[i]); ok && len(name.find(foldSigma(stripAccents(t.word)))) > 0 {
+		name := analysis.NewPhraseText(s.seg.descs[t.named[i].doc].Load().name)
+		if chunk, ok := r.firstAllowedOf(t.named[i]); ok && len(name.Find(analysis.FoldSigma(analysis.StripAccents(t.Word)))) > 0 {
 			r.sole.add(r.view, s.base+chunk)
 		}
 	}

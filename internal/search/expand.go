@@ -3,6 +3,8 @@ package search
 import (
 	"cmp"
 	"slices"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // Query expansion lets a word match more than its own forms: its synonyms, inflections that no
@@ -23,17 +25,17 @@ type alternative struct {
 }
 
 // expand looks up the query words with their alternatives, and appends the parts of compounds.
-func (r *searchRun) expand(words []queryTerm) []wordTerm {
+func (r *searchRun) expand(words []analysis.QueryTerm) []wordTerm {
 	terms := r.view.lookUp(words)
 	synonyms := r.synonymsOfQuery()
 	for i := range words {
 		t := &terms[i]
-		r.addAlternatives(t, r.alternativesOf(t, synonyms[t.word]))
-		word, parts := t.word, r.splitCompound(t)
+		r.addAlternatives(t, r.alternativesOf(t, synonyms[t.Word]))
+		word, parts := t.Word, r.splitCompound(t)
 		for _, part := range r.view.lookUp(parts) {
-			if !slices.ContainsFunc(terms, func(o wordTerm) bool { return o.word == part.word }) {
+			if !slices.ContainsFunc(terms, func(o wordTerm) bool { return o.Word == part.Word }) {
 				terms = append(terms, part)
-				r.noteExpansion(word, termsOfForms(part.forms))
+				r.noteExpansion(word, analysis.TermsOfForms(part.Forms))
 			}
 		}
 	}
@@ -42,9 +44,9 @@ func (r *searchRun) expand(words []queryTerm) []wordTerm {
 
 // alternativesOf returns the alternatives of a word, by descending share.
 func (r *searchRun) alternativesOf(t *wordTerm, synonyms []alternative) (out []alternative) {
-	inflections := r.hindiInflections(t.word)
-	if variant := r.acronymVariant(&t.queryTerm); variant != "" {
-		inflections = r.ownTerms(inflections, variant, t.stem, func(string) bool { return true })
+	inflections := r.hindiInflections(t.Word)
+	if variant := r.acronymVariant(&t.QueryTerm); variant != "" {
+		inflections = r.ownTerms(inflections, variant, t.Stem, func(string) bool { return true })
 	}
 	if len(inflections) > 0 {
 		out = append(out, alternative{[][]string{inflections}, inflectionShare})
@@ -61,40 +63,31 @@ func (r *searchRun) alternativesOf(t *wordTerm, synonyms []alternative) (out []a
 }
 
 // stemmers returns the stemmers of the index's and the query's languages.
-func (r *searchRun) stemmers() []stemmer {
+func (r *searchRun) stemmers() []analysis.Stemmer {
 	if r.cachedStemmers == nil {
-		r.cachedStemmers = stemmersOf(r.view.languagesFor(r.query.Language))
+		r.cachedStemmers = analysis.StemmersOf(r.view.languagesFor(r.query.Language))
 	}
 	return r.cachedStemmers
 }
 
 // ownTerms appends the term under which each of the wanted languages indexes a word.
 func (r *searchRun) ownTerms(to []string, word string, stem bool, wanted func(language string) bool) []string {
-	plain := stripAccents(word) == word
+	plain := analysis.StripAccents(word) == word
 	for i := range r.stemmers() {
 		switch s := &r.cachedStemmers[i]; {
-		case !wanted(s.language):
+		case !wanted(s.Language):
 		case plain:
-			to = append(to, s.root(word, stem))
+			to = append(to, s.Root(word, stem))
 		default:
-			to = append(to, s.exactTerm(word, stem))
+			to = append(to, s.ExactTerm(word, stem))
 		}
 	}
 	return to
 }
 
 // plainTerm returns a lower-case word as a query word.
-func (r *searchRun) plainTerm(w queryTerm) queryTerm {
-	w.stem = true
-	return (&queryReader{stemmers: r.stemmers()}).withForms([]queryTerm{w})[0]
-}
-
-func termsOfForms(forms []form) []string {
-	terms := make([]string, len(forms))
-	for i, f := range forms {
-		terms[i] = f.term
-	}
-	return terms
+func (r *searchRun) plainTerm(w analysis.QueryTerm) analysis.QueryTerm {
+	return analysis.PlainTerm(w, r.stemmers())
 }
 
 // noteExpansion records further terms of a query word for the highlighter.
@@ -102,7 +95,7 @@ func (r *searchRun) noteExpansion(word string, terms []string) {
 	if r.result.Expansions == nil {
 		r.result.Expansions = make(map[string][]string)
 	}
-	terms = slices.DeleteFunc(slices.Clone(terms), isStopWord)
+	terms = slices.DeleteFunc(slices.Clone(terms), analysis.IsStopWord)
 	r.result.Expansions[word] = append(r.result.Expansions[word], terms...)
 }
 
@@ -113,7 +106,7 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 		for i, terms := range a.words {
 			slices.Sort(terms)
 			a.words[i] = slices.Compact(terms)
-			r.noteExpansion(t.word, a.words[i])
+			r.noteExpansion(t.Word, a.words[i])
 		}
 	}
 	if alternatives = t.withoutOwnForms(alternatives); len(alternatives) == 0 {
@@ -141,7 +134,7 @@ func (t *wordTerm) withoutOwnForms(alternatives []alternative) (out []alternativ
 	for _, a := range alternatives {
 		if len(a.words) == 1 {
 			a.words = [][]string{slices.DeleteFunc(slices.Clone(a.words[0]), func(term string) bool {
-				return slices.ContainsFunc(t.forms, func(f form) bool { return f.term == term })
+				return slices.ContainsFunc(t.Forms, func(f analysis.Form) bool { return f.Term == term })
 			})}
 		}
 		if len(a.words) != 1 || len(a.words[0]) > 0 {

@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // elsewhere has the vectors of documents outside of the index.
@@ -61,9 +62,9 @@ func (e *elsewhere) find(_ context.Context, ask search.ExternalRequest) (out sea
 	return out, e.err
 }
 
-func filterOf(t *testing.T, text string) *search.Filter {
+func filterOf(t *testing.T, text string) *filter.Filter {
 	t.Helper()
-	f, err := search.ParseFilter(text)
+	f, err := filter.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,67 +7,27 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/topk"
 )
 
 // MaxFacetFields is how many fields one count covers.
 const MaxFacetFields = 64
 
-// FacetField is a field that documents can be counted by.
-type FacetField struct {
-	field field
-	key   string // for metadata
+// ParseFacetField parses a field that documents can be counted by: type, language or metadata.KEY.
+func ParseFacetField(name string) (filter.Field, bool) {
+	f, ok := filter.ParseField(name)
+	return f, ok && (f.Kind == filter.KindType || f.Kind == filter.KindLanguage || f.Kind == filter.KindMetadata)
 }
-
-// ParseFacetField parses type, language or metadata.KEY.
-func ParseFacetField(name string) (FacetField, bool) {
-	if key, ok := MetadataKey(name); ok {
-		return FacetField{fieldMetadata, key}, true
-	}
-	f, _, ok := fieldOf(name)
-	return FacetField{field: f}, ok && (f == fieldType || f == fieldLanguage)
-}
-
-// MetadataKey returns the key of a field name such as metadata.team. The key may be quoted as in a filter.
-func MetadataKey(name string) (key string, ok bool) {
-	if key, ok = strings.CutPrefix(name, quotedKeyPrefix); !ok || key == "" {
-		return "", false
-	}
-	if key[0] != '"' && key[0] != '\'' {
-		return key, true
-	}
-	l := lexer{text: key}
-	token, err := l.next()
-	return token.text, err == nil && l.pos == len(key) && token.text != ""
-}
-
-// String returns the field as a filter spells it.
-func (f FacetField) String() string {
-	switch {
-	case f.field == fieldType:
-		return "type"
-	case f.field == fieldLanguage:
-		return "language"
-	case strings.ContainsFunc(f.key, func(r rune) bool { return !isWordRune(r, false) }):
-		return quotedKeyPrefix + quoteForFilter(f.key)
-	}
-	return quotedKeyPrefix + f.key
-}
-
-// FilterFor returns the filter that selects the documents with a value.
-func (f FacetField) FilterFor(value string) string { return f.String() + " = " + quoteForFilter(value) }
-
-var filterEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
-
-func quoteForFilter(text string) string { return `"` + filterEscaper.Replace(text) + `"` }
 
 // FacetQuery says which documents to count, and by what.
 type FacetQuery struct {
-	Fields      []FacetField // none: type, language and the most frequent metadata keys
-	Filter      *Filter      // must not refer to pages
-	Among       []string     // document ids; nil: all documents
-	MaxValues   int          // per field; positive
-	ValuePrefix string       // ignores case
+	Fields      []filter.Field // none: type, language and the most frequent metadata keys
+	Filter      *filter.Filter // must not refer to pages
+	Among       []string       // document ids; nil: all documents
+	MaxValues   int            // per field; positive
+	ValuePrefix string         // ignores case
 }
 
 // FacetResult is the result of [View.Facets].
@@ -79,7 +39,7 @@ type FacetResult struct {
 
 // Facet has the most frequent values of one field.
 type Facet struct {
-	Field     FacetField
+	Field     filter.Field
 	Values    []FacetValue // by descending count, then by value
 	Documents int          // that have a value
 	Distinct  int          // values, including those beyond the limit
@@ -136,25 +96,25 @@ func (s *Segment) selectByID(candidates bitmap, ids []string) bitmap {
 }
 
 // frequentFields returns type, language and the metadata keys that most selected documents have.
-func frequentFields(selections []selection) (fields []FacetField, more bool) {
+func frequentFields(selections []selection) (fields []filter.Field, more bool) {
 	documents := make(map[string]int)
 	for _, s := range selections {
 		for f, c := range s.columns {
-			if n := c.countDocuments(s.docs); n > 0 && f.field == fieldMetadata {
-				documents[f.key] += n
+			if n := c.countDocuments(s.docs); n > 0 && f.Kind == filter.KindMetadata {
+				documents[f.Key] += n
 			}
 		}
 	}
-	fields = []FacetField{{field: fieldType}, {field: fieldLanguage}}
+	fields = []filter.Field{{Kind: filter.KindType}, {Kind: filter.KindLanguage}}
 	keys := mostFrequent(documents, MaxFacetFields-len(fields))
 	for _, key := range keys {
-		fields = append(fields, FacetField{fieldMetadata, key.Value})
+		fields = append(fields, filter.Field{Kind: filter.KindMetadata, Key: key.Value})
 	}
 	return fields, len(keys) < len(documents)
 }
 
-func countFacet(selections []selection, f FacetField, q *FacetQuery) Facet {
-	out, counts, prefix := Facet{Field: f}, make(map[string]int), foldCase(q.ValuePrefix)
+func countFacet(selections []selection, f filter.Field, q *FacetQuery) Facet {
+	out, counts, prefix := Facet{Field: f}, make(map[string]int), analysis.FoldCase(q.ValuePrefix)
 	types := make(map[kb.ValueType]bool)
 	for _, s := range selections {
 		c := s.columns[f]
@@ -171,7 +131,7 @@ func countFacet(selections []selection, f FacetField, q *FacetQuery) Facet {
 				v.typ = kb.ValueList
 			}
 			types[v.typ] = true
-			if prefix == "" || strings.HasPrefix(foldCase(v.text), prefix) {
+			if prefix == "" || strings.HasPrefix(analysis.FoldCase(v.text), prefix) {
 				counts[v.text] += int(n)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // library is the documents that the filters of these tests look at.
@@ -96,7 +97,7 @@ func TestC5_FiltersSelectWhatTheySay(t *testing.T) {
 		`document = c OR (language = en AND page=2)`:           "a/1 c/0",
 		`NOT (document = a OR document = b)`:                   "c/0",
 	} {
-		f, err := search.ParseFilter(text)
+		f, err := filter.Parse(text)
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
@@ -111,50 +112,6 @@ func TestC5_FiltersSelectWhatTheySay(t *testing.T) {
 	}
 }
 
-func TestC5_WrongFiltersSayWhyAndWhere(t *testing.T) {
-	nested := strings.Repeat("(", search.MaxFilterDepth+1) + "page=1" + strings.Repeat(")", search.MaxFilterDepth+1)
-	list := "document IN [" + strings.TrimSuffix(strings.Repeat("a,", search.MaxFilterTerms+1), ",") + "]"
-	for _, c := range []struct {
-		text, reason string
-		at           int
-	}{
-		{strings.Repeat(" ", search.MaxFilterBytes+1), search.FilterTooLong, search.MaxFilterBytes},
-		{nested, search.FilterTooDeep, search.MaxFilterDepth},
-		{strings.Repeat("NOT ", 40) + "page=1", search.FilterTooDeep, 4 * search.MaxFilterDepth},
-		{list, search.FilterTooManyTerms, 13 + 2*search.MaxFilterTerms},
-		{`colour = red`, search.FilterUnknownField, 0},
-		{`metadata. = red`, search.FilterUnknownField, 0},
-		{`metadata. "x" = red`, search.FilterUnknownField, 0},
-		{`metadata."" = red`, search.FilterUnknownField, 9},
-		{`metadata."x"y = red`, search.FilterSyntax, 12},
-		{`metadata."x = red`, search.FilterSyntax, 9},
-		{`name."x" = red`, search.FilterUnknownField, 0},
-		{`page = 1 AND`, search.FilterSyntax, 12},
-		{`page = 1 page = 2`, search.FilterSyntax, 9},
-		{`page 1`, search.FilterSyntax, 5},
-		{`page =`, search.FilterSyntax, 6},
-		{`AND page = 1`, search.FilterSyntax, 0},
-		{`page = AND`, search.FilterSyntax, 7},
-		{`(page = 1`, search.FilterSyntax, 9},
-		{`page IN 1`, search.FilterSyntax, 8},
-		{`page IN [1`, search.FilterSyntax, 10},
-		{`name = "open`, search.FilterSyntax, 7},
-		{`name ! x`, search.FilterSyntax, 5},
-		{`name = #`, search.FilterSyntax, 7},
-		{"name = \"\xff\"", search.FilterSyntax, 7},
-		{`page : 1`, search.FilterBadOperator, 5},
-		{`metadata = x`, search.FilterBadOperator, 9},
-		{`page = one`, search.FilterBadValue, 7},
-		{`created > yesterday`, search.FilterBadValue, 10},
-	} {
-		_, err := search.ParseFilter(c.text)
-		var wrong *search.FilterError
-		if !errors.As(err, &wrong) || wrong.Reason != c.reason || wrong.Position != c.at {
-			t.Errorf("%.40q: got %v (%+v), want %s at %d", c.text, err, wrong, c.reason, c.at)
-		}
-	}
-}
-
 func FuzzParseFilter(f *testing.F) {
 	for _, s := range []string{`document = "a" AND (page > 1 OR NOT name : "x*")`, `metadata.k IN [1,-2,"\""]`, `-created<2026-01-01T00:00:00Z`, `type=a/b`, `metadata."a b"<2026-01-01`, "name:'\\", "metadata.0 IN[0,0,!", "metadata.0 IN [0,0\"\"",
 		"-created<000000000 ", "document = \"a\"0", "document = \"a\" AND (pag\xe8\xe8OR NOT name : \"x*\")"} {
@@ -162,23 +119,23 @@ func FuzzParseFilter(f *testing.F) {
 	}
 	v := library(f)
 	f.Fuzz(func(t *testing.T, text string) {
-		filter, err := search.ParseFilter(text)
+		parsed, err := filter.Parse(text)
 		if err != nil {
-			var wrong *search.FilterError
+			var wrong *filter.Error
 			if !errors.As(err, &wrong) || wrong.Position < 0 || wrong.Position > len(text) {
 				t.Fatalf("%v", err)
 			}
 			return
 		}
 		q := words("common")
-		q.Filter = filter
+		q.Filter = parsed
 		got := len(find(t, v, q).Hits)
-		if filter == nil {
+		if parsed == nil {
 			return
 		}
-		opposite, err := search.ParseFilter("NOT (" + text + ")")
-		var limit *search.FilterError
-		if errors.As(err, &limit) && (limit.Reason == search.FilterTooDeep || limit.Reason == search.FilterTooLong) {
+		opposite, err := filter.Parse("NOT (" + text + ")")
+		var limit *filter.Error
+		if errors.As(err, &limit) && (limit.Reason == filter.ReasonTooDeep || limit.Reason == filter.ReasonTooLong) {
 			return
 		}
 		if err != nil {
@@ -189,25 +146,4 @@ func FuzzParseFilter(f *testing.F) {
 			t.Fatalf("%d chunks match and %d do not, of 5", got, rest)
 		}
 	})
-}
-
-func TestC5_HighlightsAreTheQuerysWordsInTheirForms(t *testing.T) {
-	for _, c := range []struct{ text, query, language, want string }{
-		{"Harvests of wheat; the rye. Wheat's.", "harvest the wheat", "en", "Harvests|wheat|Wheat's"},
-		{"use snake_case_name here", "snake_case_name", "en", "snake_case_name"},
-		{"use snake_case_name here", "case", "en", "case"},
-		{"粮仓保存小麦和大麦", "小麦", "zh", "小麦"},
-		{"粮仓保存小麦", "保存小麦", "zh", "保存小麦"},
-		{"ＷＨＥＡＴ", "wheat", "", "ＷＨＥＡＴ"},
-		{"nothing", "wheat", "en", ""},
-		{"nothing", "", "en", ""},
-	} {
-		var got []string
-		for _, r := range marksOf(c.text, c.query, c.language) {
-			got = append(got, c.text[r.Start:r.End])
-		}
-		if strings.Join(got, "|") != c.want {
-			t.Errorf("%q in %q: %v", c.query, c.text, got)
-		}
-	}
 }

@@ -3,6 +3,8 @@ package search
 import (
 	"bytes"
 	"math"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // The parameters of BM25.
@@ -14,7 +16,7 @@ const (
 // wordTerm is a query word with its posting lists. Its forms in several languages count as one
 // word, with one IDF from the sum of their frequencies.
 type wordTerm struct {
-	queryTerm
+	analysis.QueryTerm
 	df    int
 	idf   float64
 	lists []wordList
@@ -37,12 +39,12 @@ type namedDoc struct {
 }
 
 // lookUp finds the posting lists of the words and their idf.
-func (v *View) lookUp(words []queryTerm) []wordTerm {
+func (v *View) lookUp(words []analysis.QueryTerm) []wordTerm {
 	terms := make([]wordTerm, 0, len(words))
 	for _, w := range words {
-		t := wordTerm{queryTerm: w, lists: make([]wordList, 0, min(len(v.segs), 16))}
+		t := wordTerm{QueryTerm: w, lists: make([]wordList, 0, min(len(v.segs), 16))}
 		for i := range v.segs {
-			for _, f := range w.forms {
+			for _, f := range w.Forms {
 				t.addSegment(i, &v.segs[i], f)
 			}
 		}
@@ -54,25 +56,25 @@ func (v *View) lookUp(words []queryTerm) []wordTerm {
 }
 
 // addSegment adds a segment's posting lists and name matches for one form.
-func (t *wordTerm) addSegment(at int, s *segView, f form) {
+func (t *wordTerm) addSegment(at int, s *segView, f analysis.Form) {
 	d := &s.seg.terms
-	for i := d.search(f.term); i < d.len(); i++ {
-		if term := d.term(i); string(term) != f.term && (!t.prefix || !bytes.HasPrefix(term, []byte(f.term))) {
+	for i := d.search(f.Term); i < d.len(); i++ {
+		if term := d.term(i); string(term) != f.Term && (!t.Prefix || !bytes.HasPrefix(term, []byte(f.Term))) {
 			break
 		}
 		l, count := s.postingsOf(i)
 		if count == 0 {
 			continue
 		}
-		l.seg, l.share = at, f.share
+		l.seg, l.share = at, f.Share
 		t.lists = append(t.lists, l)
-		if f.share > 1-foldedShare { // skip the exact spelling: the folded term's count includes it
+		if f.Share > 1-analysis.FoldedShare { // skip the exact spelling: the folded term's count includes it
 			t.df += count
 		}
 	}
-	for _, doc := range s.seg.names.find(f.term, nil) {
+	for _, doc := range s.seg.names.find(f.Term, nil) {
 		if !s.deadDocs.has(doc) {
-			t.named = append(t.named, namedDoc{at, doc, f.share})
+			t.named = append(t.named, namedDoc{at, doc, f.Share})
 			t.df += int(s.seg.docStart[doc+1] - s.seg.docStart[doc])
 		}
 	}
@@ -88,8 +90,8 @@ func maxBM25(terms []wordTerm) float64 {
 	sum := 0.0
 	for i := range terms {
 		weight := terms[i].idf
-		if terms[i].derived == derivedPart { // its compound counts already
-			weight *= partShare
+		if terms[i].Derived == analysis.DerivedPart { // its compound counts already
+			weight *= analysis.PartShare
 		}
 		sum += weight * (bm25K1 + 1)
 	}
@@ -148,6 +150,6 @@ func (r *searchRun) prepareTerms() {
 	r.terms, r.bound = weighTerms(r.useCorpus(r.expand(r.analyze())))
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {
-		r.result.Weights[r.terms[i].word] = r.terms[i].idf
+		r.result.Weights[r.terms[i].Word] = r.terms[i].idf
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"math"
 
 	"golang.org/x/text/unicode/norm"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // A query word is evidence for a language according to the share of the language's chunks that
@@ -48,15 +50,15 @@ func (v *View) Language(question string) string {
 // of chunks.
 func (v *View) languageEvidence(language string, chunks int, question string) float64 {
 	sum, seen := 0.0, make(map[string]bool)
-	st := newStemmer(language)
-	t := tokenizer{emit: func(t token) {
-		if !t.counted || t.name || len(seen) == sampledWords || seen[string(t.text)] {
+	st := analysis.NewStemmer(language)
+	t := analysis.Tokenizer{Emit: func(t analysis.Token) {
+		if !t.Counted || t.Name || len(seen) == sampledWords || seen[string(t.Text)] {
 			return
 		}
-		word := string(t.text)
+		word := string(t.Text)
 		seen[word] = true
-		if !t.dense {
-			word = st.terms(word, t.stem)[0]
+		if !t.Dense {
+			word = st.Terms(word, t.Stem)[0]
 		}
 		count := 0.0
 		for i := range v.segs {
@@ -68,7 +70,7 @@ func (v *View) languageEvidence(language string, chunks int, question string) fl
 		}
 		sum += max(unknownWordEvidence, math.Log(count/float64(chunks+smoothingChunks)/neutralShare))
 	}}
-	t.run(norm.NFC.String(Truncate(question)))
+	t.Run(norm.NFC.String(analysis.Truncate(question)))
 	return sum
 }
 

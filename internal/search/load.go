@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/codes"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // Errors of [Load]. A snapshot that cannot be loaded costs a rebuild from the
@@ -311,12 +313,12 @@ func (d *decoder) doc() (docMeta, *storedDescription) {
 	m.attempt, desc.name = d.text(), d.text()
 	m.title, m.mediaType, m.language, m.created = d.text(), d.text(), d.text(), int64(d.u64())
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
-		p := metadataEntry{key: d.text(), value: d.text()}
-		if p.key == outlineKey {
-			m.outline = p.value
+		p := filter.Entry{Key: d.text(), Value: d.text()}
+		if p.Key == outlineKey {
+			m.outline = p.Value
 			continue
 		}
-		if n := len(desc.metadata); n > 0 && desc.metadata[n-1].key >= p.key {
+		if n := len(desc.metadata); n > 0 && desc.metadata[n-1].Key >= p.Key {
 			d.fail("metadata out of order")
 		}
 		desc.metadata = append(desc.metadata, p)
@@ -406,5 +408,16 @@ func (d *decoder) checkVectors(sets []vectorSet) {
 		if a.space > b.space || a.space == b.space && a.dims >= b.dims {
 			d.fail("vector sets out of order")
 		}
+	}
+}
+
+func (d *decoder) codes(v *vectorSet) {
+	data := d.blob()
+	if len(data) == 0 {
+		return
+	}
+	var err error
+	if v.codes, err = codes.Open(data, len(v.chunks), v.stride()); err != nil {
+		d.fail("codes that do not fit their vectors")
 	}
 }

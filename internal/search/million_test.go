@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // MillionWords makes the lists that some words have by Zipf's law in a million chunks of about 110
@@ -46,7 +48,7 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 		for range 5 {
 			text += fmt.Sprintf("%03d ", r.IntN(words))
 		}
-		w := v.scoreWords(v.lookUp(analyzeQuery(text, nil)), v.acquireAccumulator(), (&searchRun{view: v}).averageLength())
+		w := v.scoreWords(v.lookUp(analysis.AnalyzeQuery(text, nil)), v.acquireAccumulator(), (&searchRun{view: v}).averageLength())
 		defer w.sums.release()
 		if !skipping {
 			w.read(b.Context(), len(w.unread))

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/text/unicode/norm"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // nameIndex finds the documents of a segment by the words of their names. It is separate from the
@@ -25,18 +27,18 @@ func nameKey(term string, doc uint32) uint64 {
 }
 
 // appendNameKeys appends the keys of a document's name.
-func appendNameKeys(keys []uint64, doc uint32, name string, s *stemmer) []uint64 {
-	t := tokenizer{emit: func(t token) {
-		if t.dense || t.name {
-			_, first := utf8.DecodeRune(t.text) // for single-character queries
-			keys = append(keys, nameKey(string(t.text), doc), nameKey(string(t.text[:first]), doc))
+func appendNameKeys(keys []uint64, doc uint32, name string, s *analysis.Stemmer) []uint64 {
+	t := analysis.Tokenizer{Emit: func(t analysis.Token) {
+		if t.Dense || t.Name {
+			_, first := utf8.DecodeRune(t.Text) // for single-character queries
+			keys = append(keys, nameKey(string(t.Text), doc), nameKey(string(t.Text[:first]), doc))
 			return
 		}
-		for _, term := range s.terms(string(t.text), t.stem) {
+		for _, term := range s.Terms(string(t.Text), t.Stem) {
 			keys = append(keys, nameKey(term, doc))
 		}
 	}}
-	t.run(norm.NFC.String(name))
+	t.Run(norm.NFC.String(name))
 	return keys
 }
 
@@ -47,7 +49,7 @@ func newNameIndex(keys []uint64) *nameIndex {
 
 // rename replaces the words of a document's old name with those of its new name.
 func (n *nameIndex) rename(doc uint32, from, to, language string) {
-	s := newStemmer(language)
+	s := analysis.NewStemmer(language)
 	former, next := appendNameKeys(nil, doc, from, s), appendNameKeys(nil, doc, to, s)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -104,11 +106,11 @@ func (s *Segment) setDescription(doc uint32, d *storedDescription) {
 // nameKeys makes the keys of all documents.
 func (s *Segment) nameKeys() []uint64 {
 	var keys []uint64
-	stemmers := make(map[string]*stemmer)
+	stemmers := make(map[string]*analysis.Stemmer)
 	for doc := range s.docs {
 		language := s.docs[doc].language
 		if stemmers[language] == nil {
-			stemmers[language] = newStemmer(language)
+			stemmers[language] = analysis.NewStemmer(language)
 		}
 		keys = appendNameKeys(keys, uint32(doc), s.descs[doc].Load().name, stemmers[language])
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // TextReader reads the text of chunks, including their headings, for phrase matching. The results are
@@ -17,7 +19,7 @@ const maxPhraseTexts = 2000
 
 // phrase is a part of a query in quotation marks.
 type phrase struct {
-	text  string // normalised as phraseText
+	text  string // normalised as [analysis.PhraseText]
 	words []wordTerm
 }
 
@@ -27,10 +29,10 @@ func (r *searchRun) applyPhrases(ctx context.Context) error {
 	if r.query.Texts == nil {
 		return nil
 	}
-	quoted, rest := cutQuotes(Truncate(r.query.Text))
+	quoted, rest := analysis.CutQuotes(analysis.Truncate(r.query.Text))
 	var list []phrase
 	for _, q := range quoted {
-		p := phrase{text: newPhraseText(q).text}
+		p := phrase{text: analysis.NewPhraseText(q).Text}
 		p.words = r.view.lookUp(phraseWords(q, r.view.languagesFor(r.query.Language)))
 		list = append(list, p)
 	}
@@ -48,7 +50,7 @@ func (r *searchRun) applyPhrases(ctx context.Context) error {
 	held := candidates.bestMatches(r.view, list, texts)
 	if len(held) == 0 {
 		r.result.Plan.NoPhrase = true
-		if hasWords(rest) {
+		if analysis.HasWords(rest) {
 			return nil
 		}
 	}
@@ -58,12 +60,12 @@ func (r *searchRun) applyPhrases(ctx context.Context) error {
 
 // phraseWords returns the words that a text must contain to match a phrase. A compound counts as
 // one word, because the text may have its parts joined.
-func phraseWords(quoted string, languages []string) []queryTerm {
-	var out []queryTerm
-	for _, w := range analyzeAll(quoted, languages) {
-		if n := len(out); w.part && n > 0 && out[n-1].whole {
-			for _, f := range w.forms {
-				out[n-1].forms = addForm(out[n-1].forms, f)
+func phraseWords(quoted string, languages []string) []analysis.QueryTerm {
+	var out []analysis.QueryTerm
+	for _, w := range analysis.AnalyzeAll(quoted, languages) {
+		if n := len(out); w.Part && n > 0 && out[n-1].Whole {
+			for _, f := range w.Forms {
+				out[n-1].Forms = analysis.AddForm(out[n-1].Forms, f)
 			}
 			continue
 		}
@@ -140,10 +142,10 @@ func (a *phraseCandidates) bestMatches(v *View, list []phrase, texts []string) [
 	for i, chunk := range a.chunks {
 		s := v.segmentOf(chunk)
 		doc := s.seg.docOf(chunk - s.base)
-		places := []phraseText{newPhraseText(texts[i]), newPhraseText(s.seg.docs[doc].title), newPhraseText(s.seg.descs[doc].Load().name)}
+		places := []analysis.PhraseText{analysis.NewPhraseText(texts[i]), analysis.NewPhraseText(s.seg.docs[doc].title), analysis.NewPhraseText(s.seg.descs[doc].Load().name)}
 		n := 0
 		for _, p := range list {
-			if slices.ContainsFunc(places, func(s phraseText) bool { return len(s.find(p.text)) > 0 }) {
+			if slices.ContainsFunc(places, func(s analysis.PhraseText) bool { return len(s.Find(p.text)) > 0 }) {
 				n++
 			}
 		}

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/filter"
+	"granary.dev/granary/internal/search/highlight"
 )
 
 // Mode selects keyword, semantic or hybrid search. The values match granary.v1.SearchMode.
@@ -46,7 +49,7 @@ var ErrInvalidQuery = errors.New("search: invalid query")
 
 // Query is a search request.
 type Query struct {
-	Text            string                 // at most MaxQueryBytes are read
+	Text            string                 // at most [analysis.MaxQueryBytes] are read
 	Language        string                 // ISO 639-1 of Text, "" when unknown
 	Vectors         []pipeline.QueryVector // the query's embeddings, one per space
 	RescoringVector []float32              // the query's embedding by the rescoring model; nil: no rescoring
@@ -59,7 +62,7 @@ type Query struct {
 	KeywordWeight   *float64             // w, 0..1; nil: chosen per query in convex fusion, else DefaultKeywordWeight
 	MinScore        float64              // hits below are dropped
 	Diversity       float64              // penalty for further similar chunks of a document, 0..1
-	Filter          *Filter              // nil: everything
+	Filter          *filter.Filter       // nil: everything
 	Explain         bool                 // fill Plan.Terms
 	Texts           TextReader           // reads chunks for phrase matching; nil: quotation marks are ignored
 	External        ExternalVectorSearch // searches an external vector store; nil: the index has the vectors
@@ -127,12 +130,12 @@ type Result struct {
 	LowConfidence bool                // low confidence: no chunk seems to answer the query
 	Candidates    int                 // chunks that were scored by both lists
 	Revision      uint64              // of the view that answered
-	Weights       map[string]float64  // of the query words, for a [Highlighter]
-	Expansions    map[string][]string // further index terms that each query word matched, for a [Highlighter]
+	Weights       map[string]float64  // of the query words, for [Result.Highlighter]
+	Expansions    map[string][]string // further index terms that each query word matched, for [Result.Highlighter]
 	Plan          Plan
 	scale         pipeline.CosineScale // of the local model, if there is one
 	view          *View                // the view that was searched
-	words         []queryTerm          // the analysed query
+	words         []analysis.QueryTerm // the analysed query
 	languages     []string             // in which words were analysed; nil: no analysis
 }
 
@@ -201,4 +204,12 @@ type TermPlan struct {
 	Forms  []string // as indexed, one per language of the index at most
 	Chunks int      // that contain it, including dead ones not yet merged away
 	IDF    float64
+}
+
+// Highlighter returns a highlighter of the query that this result answers.
+func (r *Result) Highlighter(query string) *highlight.Highlighter {
+	h := highlight.New(query)
+	h.Weights, h.Expansions = r.Weights, r.Expansions
+	h.Reuse(r.words, r.languages)
+	return h
 }

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/searchtest"
 )
 
@@ -114,11 +115,11 @@ func grownIndex(tb testing.TB, n int, windows func(i int) [][]float32) *search.I
 	return x
 }
 
-func nearestTo(tb testing.TB, vector []float32, filter string) search.Query {
+func nearestTo(tb testing.TB, vector []float32, condition string) search.Query {
 	q := search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Vector: vector}}}
-	if filter != "" {
+	if condition != "" {
 		var err error
-		if q.Filter, err = search.ParseFilter(filter); err != nil {
+		if q.Filter, err = filter.Parse(condition); err != nil {
 			tb.Fatal(err)
 		}
 	}
@@ -131,11 +132,11 @@ type answers struct {
 	cpu, vector float64 // nanoseconds: of the processor, and the median by the clock for vectors alone
 }
 
-func answersTo(tb testing.TB, v *search.View, questions [][]float32, filter string) (a answers) {
+func answersTo(tb testing.TB, v *search.View, questions [][]float32, condition string) (a answers) {
 	start := searchtest.CPUTime()
 	var took []float64
 	for _, q := range questions {
-		r := find(tb, v, nearestTo(tb, q, filter))
+		r := find(tb, v, nearestTo(tb, q, condition))
 		a.results, took = append(a.results, r), append(took, float64(r.Plan.VectorTime))
 	}
 	slices.Sort(took)

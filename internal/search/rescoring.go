@@ -114,3 +114,15 @@ func (r *searchRun) applyRescoringModel() {
 		r.query.KeywordWeight = &w
 	}
 }
+
+// RescoringVectorCount counts the vectors of the rescoring model.
+func (v *View) RescoringVectorCount() (n int) {
+	for i := range v.segs {
+		for j := range v.segs[i].seg.vectors {
+			if set := &v.segs[i].seg.vectors[j]; set.space == pipeline.SpaceRescoring {
+				n += len(set.chunks)
+			}
+		}
+	}
+	return n
+}

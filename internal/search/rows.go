@@ -5,6 +5,8 @@ import (
 	"context"
 	"math/bits"
 	"slices"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // BM25 and embeddings see a part of a table as a bag of words, so they cannot tell the row "Kai
@@ -46,7 +48,7 @@ type rowMatcher struct {
 func (s *Segment) tableChunks() bitmap {
 	c := s.terms.cache
 	c.tablesOnce.Do(func() {
-		if at, ok := s.terms.find(string(markRow)); ok {
+		if at, ok := s.terms.find(string(analysis.MarkRow)); ok {
 			c.tables = newBitmap(s.Chunks())
 			for p := readPostings(s.terms.list(at)); p.next(); {
 				c.tables.set(uint32(p.chunk))
@@ -87,7 +89,7 @@ func (r *searchRun) matchRows(chunk uint32) (rowMatch, bool) {
 			for rows &= 1<<rowsPerBank - 1; rows != 0; rows &= rows - 1 {
 				row := bank*rowsPerBank + bits.TrailingZeros32(rows)
 				weights[row] += float32(t.idf)
-				if !t.whole {
+				if !t.Whole {
 					words[row]++
 				}
 				if weights[row] > weights[best] {
@@ -109,7 +111,7 @@ func (r *searchRun) rowLists(seg int) []rowList {
 	lists, known := r.rows.lists[seg]
 	d := &r.view.segs[seg].seg.terms
 	for i := 0; i < len(r.terms) && !known; i++ {
-		for _, term := range append(termsOfForms(r.terms[i].forms), r.result.Expansions[r.terms[i].word]...) {
+		for _, term := range append(analysis.TermsOfForms(r.terms[i].Forms), r.result.Expansions[r.terms[i].Word]...) {
 			for at, bank := range d.withPrefix(rowPrefix(term)) {
 				if len(bank) == 1 && bank[0] < maxBanks {
 					lists = append(lists, rowList{i, int(bank[0]), d.list(at), d.skipsOf(at)})

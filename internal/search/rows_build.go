@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // For a chunk with a table, the index records which rows contain each term. The term
@@ -22,9 +23,9 @@ const (
 
 // rowRecorder collects the rows of each term in the chunk that is being indexed.
 type rowRecorder struct {
-	rows   []Range // of the chunk's text; empty: it has no table
-	row    int     // of the current token, or allRows
-	inText bool    // tokens come from the text, and not from its headings
+	rows   []analysis.Range // of the chunk's text; empty: it has no table
+	row    int              // of the current token, or allRows
+	inText bool             // tokens come from the text, and not from its headings
 	cells  []rowTerm
 }
 
@@ -52,7 +53,7 @@ func (t *rowRecorder) begin(c *pipeline.Chunk, text string) {
 		case follows && strings.Contains(line, "--") && strings.Trim(line, "|-: >\t\r\n") == "":
 			t.rows = t.rows[:n-1] // the header of a Markdown table
 		default:
-			t.rows, adjacent = append(t.rows, Range{at, at + len(line)}), adjacent || follows
+			t.rows, adjacent = append(t.rows, analysis.Range{Start: at, End: at + len(line)}), adjacent || follows
 		}
 		at += len(line)
 	}
@@ -72,7 +73,7 @@ func looksLikeRow(line string) bool {
 
 // moveTo sets the row for the token at a byte offset.
 func (t *rowRecorder) moveTo(offset int) {
-	row, _ := slices.BinarySearchFunc(t.rows, offset, func(r Range, at int) int { return cmp.Compare(r.End-1, at) })
+	row, _ := slices.BinarySearchFunc(t.rows, offset, func(r analysis.Range, at int) int { return cmp.Compare(r.End-1, at) })
 	if t.row = row; !t.inText || row == len(t.rows) || offset < t.rows[row].Start {
 		t.row = allRows
 	}
@@ -84,7 +85,7 @@ func (b *builder) addRows() {
 	if len(t.rows) == 0 {
 		return
 	}
-	b.hits = append(b.hits, occurrence{b.id(string(markRow)), b.chunk, 1})
+	b.hits = append(b.hits, occurrence{b.id(string(analysis.MarkRow)), b.chunk, 1})
 	slices.SortFunc(t.cells, func(x, y rowTerm) int { return cmp.Or(cmp.Compare(x.term, y.term), cmp.Compare(x.row, y.row)) })
 	for cells := slices.Compact(t.cells); len(cells) > 0; {
 		n := 1
@@ -107,4 +108,4 @@ func (b *builder) addRows() {
 }
 
 // rowPrefix returns the start of the row terms of an index term.
-func rowPrefix(term string) string { return string(markRow) + term + "\x00" }
+func rowPrefix(term string) string { return string(analysis.MarkRow) + term + "\x00" }

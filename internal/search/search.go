@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/simd"
 )
 
@@ -42,7 +43,7 @@ type searchRun struct {
 	external map[uint32]neighbor // cosines from the external vector store; nil: it was not queried
 	found    []candidate
 
-	cachedStemmers []stemmer
+	cachedStemmers []analysis.Stemmer
 	rows           rowMatcher
 	sole           soleMatch
 
@@ -188,10 +189,10 @@ func (v *View) countDocuments(chunks []scoredChunk, most int) (n int) {
 }
 
 // analyze returns the query words, and saves them for the highlighter if it can reuse them.
-func (r *searchRun) analyze() []queryTerm {
+func (r *searchRun) analyze() []analysis.QueryTerm {
 	languages := r.view.languagesFor(r.query.Language)
-	words := analyzeQuery(r.query.Text, languages)
-	if len(languages) <= maxTrackedLanguages {
+	words := analysis.AnalyzeQuery(r.query.Text, languages)
+	if len(languages) <= analysis.MaxTrackedLanguages {
 		r.result.words, r.result.languages = words, languages
 	}
 	return words
@@ -218,7 +219,7 @@ func (r *searchRun) applyFilter(ctx context.Context) error {
 		plan.Chunks += n - s.dead
 		switch {
 		case r.query.Filter != nil:
-			r.allowed[i] = r.query.Filter.matchingChunks(s)
+			r.allowed[i] = s.matchingChunks(r.query.Filter)
 			plan.Allowed += r.allowed[i].count()
 		case s.dead > 0:
 			r.allowed[i] = s.deadChunks.without(n)
@@ -408,9 +409,9 @@ func (r *searchRun) explain() {
 	}
 	for i := range r.terms {
 		t := &r.terms[i]
-		plan := TermPlan{Word: t.word, Chunks: t.df, IDF: t.idf}
-		for _, f := range t.forms {
-			plan.Forms = append(plan.Forms, f.term)
+		plan := TermPlan{Word: t.Word, Chunks: t.df, IDF: t.idf}
+		for _, f := range t.Forms {
+			plan.Forms = append(plan.Forms, f.Term)
 		}
 		r.result.Plan.Terms = append(r.result.Plan.Terms, plan)
 	}

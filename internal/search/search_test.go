@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // in makes a document of one chunk in a language, with an optional vector.
@@ -195,7 +196,7 @@ func TestC5_FiltersHoldForBothListsAndDeletes(t *testing.T) {
 	defer x.Close()
 	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, docs...)}, Remove: []string{"nobody"}})
 	apply(t, x, search.Batch{Remove: []string{docs[0].ID, docs[3].ID}})
-	f, err := search.ParseFilter(`metadata.team = x`)
+	f, err := filter.Parse(`metadata.team = x`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,18 +247,6 @@ func FuzzQuery(f *testing.F) {
 		if _, err := search.BuildSegment([]search.SegmentDoc{in(language, "x", text)}); err != nil {
 			t.Fatal(err)
 		}
-		last := 0
-		for _, r := range marksOf(text, text, language) {
-			if r.Start < last || r.End <= r.Start || r.End > len(text) {
-				t.Fatalf("range %v in %d bytes", r, len(text))
-			}
-			last = r.End
-		}
-		marks, part := search.NewHighlighter(text).Show(text, language)
-		if part.Start < 0 || part.End < part.Start || part.End > len(text) {
-			t.Fatalf("passage %v of %d bytes", part, len(text))
-		}
-		checkMarked(t, text, part, search.Mark(text, part, marks))
 	})
 }
 

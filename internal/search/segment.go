@@ -137,23 +137,6 @@ func (s *Segment) orderByID() bool {
 	return true
 }
 
-// termDict maps sorted terms to posting lists.
-type termDict struct {
-	blob        []byte   // all terms, one after another
-	offsets     []uint32 // term i is blob[offsets[i]:offsets[i+1]]
-	starts      []uint32 // its postings are postings[starts[i]:starts[i+1]]
-	postings    []byte
-	sparseIndex []uint64 // prefixKey of every sparseIndexStep-th term
-	lastPrefix  uint64   // prefixKey of the last term
-	cache       *termCache
-}
-
-func (d *termDict) len() int { return max(0, len(d.offsets)-1) }
-
-func (d *termDict) term(i int) []byte { return d.blob[d.offsets[i]:d.offsets[i+1]] }
-
-func (d *termDict) list(i int) []byte { return d.postings[d.starts[i]:d.starts[i+1]] }
-
 // bytes returns the approximate memory that the segment holds.
 func (s *Segment) bytes() int64 {
 	n := s.fixedBytes + s.browse.bytes()
@@ -178,7 +161,7 @@ func (s *Segment) measure() {
 		desc := s.descs[i].Load()
 		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(desc.name)+len(d.title)+len(d.mediaType)+len(d.language)+len(d.outline))
 		for _, p := range desc.metadata {
-			n += metadataOverhead + int64(len(p.key)+len(p.value))
+			n += metadataOverhead + int64(len(p.Key)+len(p.Value))
 		}
 	}
 	s.fixedBytes = n + segmentOverhead

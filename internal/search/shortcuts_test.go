@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/testsize"
 )
 
@@ -55,7 +56,7 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 	}
 	for i := range 150 {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
-		terms := v.lookUp(analyzeQuery(question, nil))
+		terms := v.lookUp(analysis.AnalyzeQuery(question, nil))
 		average := (&searchRun{view: v}).averageLength()
 		all, some := v.scoreWords(terms, v.acquireAccumulator(), average), v.scoreWords(terms, v.acquireAccumulator(), average)
 		if err := all.read(t.Context(), len(terms)); err != nil {
@@ -107,7 +108,7 @@ func TestAlternativesAddTheChunksThatLackTheWord_K3(t *testing.T) {
 	d := &v.segs[0].seg.terms
 	for i := range 100 {
 		terms := slices.Compact(slices.Sorted(strings.FieldsSeq(skewedText(r, 1+i%9))))
-		word := v.lookUp(analyzeQuery(fmt.Sprint("e", 1+i%7), nil))[0]
+		word := v.lookUp(analysis.AnalyzeQuery(fmt.Sprint("e", 1+i%7), nil))[0]
 		var own, others, added [][]byte
 		for _, term := range terms {
 			if at, ok := d.find(term); ok {
@@ -127,7 +128,7 @@ func TestAlternativesAddTheChunksThatLackTheWord_K3(t *testing.T) {
 			delete(want, chunk)
 		}
 		if got := frequencies(added...); !maps.Equal(got, want) {
-			t.Fatalf("%s with %v: got %v, want %v", word.word, terms, got, want)
+			t.Fatalf("%s with %v: got %v, want %v", word.Word, terms, got, want)
 		}
 	}
 }
@@ -149,41 +150,6 @@ func TestC5_TheFirstOfASpreadAreThoseOfTheWhole(t *testing.T) {
 		if slices.Equal(whole, items) || !slices.Equal(first[:n], whole[:n]) {
 			t.Fatalf("the first %d are %v, and the whole is %v", n, first[:n], whole)
 		}
-	}
-}
-
-// Else a word that a search found would not be marked.
-func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
-	testsize.Large(t)
-	pieces := strings.Fields(`a b c d e g h i k l n o qu s t u y ä é ñ ß ø ı ğ ã sk ing ied ies ed ly bility ational ization ness ously
-		aux eaux ement heden en ung ción mente ları ban ssa 't 7 а е ё и й ост ая ться ейш`)
-	r := rand.New(rand.NewPCG(3, 1))
-	for code := range 26 * 26 {
-		language, rounds := string([]byte{'a' + byte(code/26), 'a' + byte(code%26)}), 3000
-		if stemFunc(language) == nil {
-			rounds = 5
-		}
-		st := newStemmer(language)
-		words := tokenizer{emit: func(word token) {
-			for _, term := range st.terms(string(word.text), word.stem) {
-				s := newPrefixFilter(language)
-				if s.add(term); !s.passes(word.text) || word.text[0]-'a' < 26 && isASCII(string(word.text)) && !s.mayBegin(string(word.text)+" and more") {
-					t.Fatalf("%s: %q has the term %q, and does not pass", language, word.text, term)
-				}
-			}
-		}}
-		words.run("dying lying skies sensibility idly went mice")
-		for range rounds {
-			word := ""
-			for range 1 + r.IntN(4) {
-				word += pieces[r.IntN(len(pieces))]
-			}
-			words.run(word)
-		}
-	}
-	s := newPrefixFilter("en")
-	if s.add("rotat"); s.passes([]byte("river")) || s.passes([]byte("key")) {
-		t.Error("words pass that begin otherwise")
 	}
 }
 
@@ -228,63 +194,6 @@ func TestC5_FewCandidatesByWordsGiveTheHitsOfAll(t *testing.T) {
 	}
 	if fewer < 50 || fewer == 200 {
 		t.Errorf("%d questions of 200 had fewer candidates", fewer)
-	}
-}
-
-func TestC5_SmallLettersEndAtEveryOtherByte(t *testing.T) {
-	for c := range 256 {
-		for n := range 20 {
-			text, want := strings.Repeat("az", 10)[:n]+string([]byte{byte(c)})+" and more", n
-			if c >= 'a' && c <= 'z' {
-				want++
-			}
-			if got := skipLowercase(text, 0); got != want {
-				t.Fatalf("%q: %d, want %d", text, got, want)
-			}
-		}
-	}
-}
-
-// wordy has words of several languages, with accents, compounds, names and the ends of sentences.
-func wordy(r *rand.Rand, n int) string {
-	pieces := strings.Fields(`key keys rotate Rotating the WHO who a A café cafe Häuser haus hause straße strasse QX-7130 qx 7130 e-mail email
-		fooBar bar don't ключ ключи ёлка елка الكتاب كتاب evleri ev 2024-01-03 v1.2 C++ naïve naive`)
-	var b strings.Builder
-	for range n {
-		b.WriteString(pieces[r.IntN(len(pieces))] + []string{" ", " ", " ", " ", ", ", ". ", ".\n\n", "\n"}[r.IntN(8)])
-	}
-	return b.String()
-}
-
-func TestC5_APassageIsShownAsItsTextIs(t *testing.T) {
-	testsize.Large(t)
-	r := rand.New(rand.NewPCG(5, 1))
-	languages, marked := []string{"", "ar", "de", "en", "pl", "ru", "tr"}, 0
-	for i := range 1500 {
-		text, language, query := wordy(r, 1+r.IntN(150)), languages[r.IntN(len(languages))], wordy(r, 1+r.IntN(6))
-		if i%10 == 0 {
-			query += `"the keys"`
-		}
-		found := Result{Weights: map[string]float64{"keys": 2, "café": 3}, languages: languages[:1+r.IntN(len(languages))]}
-		found.words = analyzeQuery(query, found.languages)
-		alone := NewHighlighter(query)
-		alone.Weights = found.Weights
-		want, wantPart := alone.Show(text, language)
-		marked += len(want)
-		if got, part := found.Highlighter(query).Show(text, language); !slices.Equal(got, want) || part != wantPart {
-			t.Fatalf("%q in %q (%s), by the words of a search: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
-		}
-		if got, part := found.Highlighter(query).ShowPassage(NewPassage(text, language)); !slices.Equal(got, want) || part != wantPart {
-			t.Fatalf("%q in %q (%s), as a passage: %v %v, want %v %v", query, text, language, got, part, want, wantPart)
-		}
-	}
-	if marked < 5000 {
-		t.Errorf("only %d marks were compared", marked)
-	}
-	for _, text := range []string{"keys 東京都", "keys ☂", strings.Repeat("keys ", 14_000)} {
-		if NewPassage(text, "en") != nil {
-			t.Errorf("a passage is made of %.20q", text)
-		}
 	}
 }
 

@@ -249,8 +249,8 @@ func (e *encoder) doc(d *docMeta, desc *storedDescription) {
 		e.text(d.outline)
 	}
 	for _, p := range desc.metadata {
-		e.text(p.key)
-		e.text(p.value)
+		e.text(p.Key)
+		e.text(p.Value)
 	}
 }
 
@@ -300,3 +300,5 @@ func asInt8(x []byte) []int8 {
 	}
 	return unsafe.Slice((*int8)(unsafe.Pointer(&x[0])), len(x))
 }
+
+func (e *encoder) codes(v *vectorSet) { e.blob(v.codes.Bytes()) }

@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/searchtest"
 	"granary.dev/granary/internal/testsize"
 )
@@ -47,7 +48,7 @@ func snapshot(t testing.TB, x *search.Index) []byte {
 
 // questions are asked of an index before and after a trip through a snapshot.
 func questions(t testing.TB) []search.Query {
-	f, err := search.ParseFilter(`page > 1 OR metadata.a = 1 OR created > 1970-01-01T00:00:00Z`)
+	f, err := filter.Parse(`page > 1 OR metadata.a = 1 OR created > 1970-01-01T00:00:00Z`)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/suggest"
 )
 
@@ -39,14 +41,14 @@ type Suggestion struct {
 // Suggest returns up to limit distinct texts of live documents that contain the words of a query.
 // The last word may be incomplete. Texts that start with the first word rank first; the kind, the
 // length and the alphabet break ties. The filter may be nil, and must not refer to pages.
-func (v *View) Suggest(query string, filter *Filter, limit int) (out []Suggestion) {
+func (v *View) Suggest(query string, f *filter.Filter, limit int) (out []Suggestion) {
 	key := suggestionKey(query)
 	if key == "" {
 		return nil
 	}
 	selected := make([]bitmap, len(v.segs))
 	for i := range v.segs {
-		if docs := v.segs[i].selectDocuments(filter); docs.count() > 0 {
+		if docs := v.segs[i].selectDocuments(f); docs.count() > 0 {
 			selected[i] = docs
 		}
 	}
@@ -90,10 +92,10 @@ func (s *Segment) firstSuggestions(phrases iter.Seq[[]suggest.Entry], selected b
 }
 
 func suggestionKey(text string) string {
-	if !isASCII(text) {
+	if !analysis.IsASCII(text) {
 		text = norm.NFKC.String(text)
 	}
-	return suggest.Key(stripAccents(foldCase(text)))
+	return suggest.Key(analysis.StripAccents(analysis.FoldCase(text)))
 }
 
 // dictionary returns the segment's texts of one kind. Each phrase lists its documents by id, so

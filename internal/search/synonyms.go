@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // Synonyms are the compiled rules of the setting retrieval.synonyms. They are immutable, and apply
@@ -31,7 +32,7 @@ func NewSynonyms(rules []settings.SynonymRule) *Synonyms {
 	s := &Synonyms{byInitial: make(map[string][]synonymSource)}
 	for _, rule := range rules {
 		for _, text := range rule.From {
-			if words := wordSequence(text); len(words) > 0 {
+			if words := analysis.WordSequence(text); len(words) > 0 {
 				key := initialOf(words[0])
 				s.byInitial[key] = append(s.byInitial[key], synonymSource{text, words, rule.To})
 			}
@@ -43,24 +44,14 @@ func NewSynonyms(rules []settings.SynonymRule) *Synonyms {
 // initialOf returns the first bytes of a word, which its inflections share.
 func initialOf(word string) string { return word[:min(2, len(word))] }
 
-// wordSequence returns the words of a text in order, in lower case and without accents.
-func wordSequence(text string) []string {
-	p := newPhraseText(text)
-	words := make([]string, len(p.words))
-	for i, w := range p.words {
-		words[i] = p.text[w.at:w.end]
-	}
-	return words
-}
-
 // synonymsOfQuery returns the synonyms of each query word. Every word of a term that occurs in the
 // query, outside quotation marks, gets the term's synonyms.
 func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 	if r.query.Synonyms == nil {
 		return nil
 	}
-	_, text := cutQuotes(Truncate(r.query.Text))
-	typed, words := newPhraseText(text), wordSequence(text)
+	_, text := analysis.CutQuotes(analysis.Truncate(r.query.Text))
+	typed, words := analysis.NewPhraseText(text), analysis.WordSequence(text)
 	out, seen, count := make(map[string][]alternative), make(map[[2]string]bool), 0
 	for i, word := range words {
 		for _, source := range r.query.Synonyms.byInitial[initialOf(word)] {
@@ -68,7 +59,7 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 			if end > len(words) || !slices.EqualFunc(words[i:end], source.words, r.isSameWord) {
 				continue
 			}
-			span := text[typed.words[i].in.Start:typed.words[end-1].in.End]
+			span := text[typed.Words[i].In.Start:typed.Words[end-1].In.End]
 			for _, target := range source.targets {
 				if pair := [2]string{span, target}; target != source.text && !seen[pair] && count < maxSynonymsPerQuery {
 					seen[pair], count = true, count+1
@@ -83,18 +74,18 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 // addSynonym makes target an alternative of each word in a span of the query.
 func (r *searchRun) addSynonym(to map[string][]alternative, span, target string) {
 	languages := r.view.languagesFor(r.query.Language)
-	words := analyzeQuery(target, languages)
-	if all := analyzeAll(target, languages); len(all) > 1 && !slices.ContainsFunc(all, func(w queryTerm) bool { return w.prefix }) {
+	words := analysis.AnalyzeQuery(target, languages)
+	if all := analysis.AnalyzeAll(target, languages); len(all) > 1 && !slices.ContainsFunc(all, func(w analysis.QueryTerm) bool { return w.Prefix }) {
 		words = all // stop words count, as in "sign in"; dense scripts need their bigrams instead
 	}
 	a := alternative{share: synonymShare}
 	for _, w := range words {
-		if w.derived == 0 && !w.joint && (!w.part || w.stem) {
-			a.words = append(a.words, termsOfForms(w.forms))
+		if w.Derived == 0 && !w.Joint && (!w.Part || w.Stem) {
+			a.words = append(a.words, analysis.TermsOfForms(w.Forms))
 		}
 	}
-	for _, w := range analyzeQuery(span, nil) {
-		to[w.word] = append(to[w.word], a)
+	for _, w := range analysis.AnalyzeQuery(span, nil) {
+		to[w.Word] = append(to[w.Word], a)
 	}
 }
 
@@ -107,5 +98,5 @@ func (r *searchRun) isSameWord(typed, word string) bool {
 	if len(typed) < 3 || len(word) < 3 || typed[:3] != word[:3] {
 		return false
 	}
-	return slices.ContainsFunc(r.stemmers(), func(s stemmer) bool { return s.stem(typed) == s.stem(word) })
+	return slices.ContainsFunc(r.stemmers(), func(s analysis.Stemmer) bool { return s.Stem(typed) == s.Stem(word) })
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // shortQueryWords is the length up to which a passage may well contain all words of a query. The
@@ -24,16 +26,16 @@ const jointWeight = 0.6
 // keyword scores would also be negligible next to cosines. So the longer the query, the faster a
 // word's weight falls with its frequency, and the score is normalised by only a few words.
 func weighTerms(terms []wordTerm) ([]wordTerm, float64) {
-	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.whole && t.df == 0 })
+	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.Whole && t.df == 0 })
 	n, highest := 0, 0.0
 	for i := range terms {
 		switch {
-		case terms[i].code && terms[i].df > 0:
+		case terms[i].Code && terms[i].df > 0:
 			terms[i].idf *= codeWeight
-		case terms[i].joint:
+		case terms[i].Joint:
 			terms[i].idf *= jointWeight
 		}
-		if !terms[i].whole {
+		if !terms[i].Whole {
 			n++
 		}
 		if terms[i].df > 0 {
@@ -63,11 +65,11 @@ func weighLongQuery(terms []wordTerm, highest, excess float64) ([]wordTerm, floa
 	}
 	for i := range terms {
 		t := &terms[i]
-		t.idf *= math.Pow(t.idf/highest, power) * float64(1+min(t.repeats, repeats))
+		t.idf *= math.Pow(t.idf/highest, power) * float64(1+min(t.Repeats, repeats))
 	}
 	byWeight := slices.SortedFunc(slices.Values(terms), func(a, b wordTerm) int { return cmp.Compare(b.idf, a.idf) })
-	if len(byWeight) > maxQueryTerms {
-		least := byWeight[maxQueryTerms-1].idf
+	if len(byWeight) > analysis.MaxQueryTerms {
+		least := byWeight[analysis.MaxQueryTerms-1].idf
 		terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.idf < least })
 	}
 	return terms, maxBM25(byWeight[:min(few, len(byWeight))])
@@ -81,7 +83,7 @@ func standsOut(terms []wordTerm, highest float64) bool {
 	)
 	rare := 0
 	for i := range terms {
-		if terms[i].code && terms[i].idf == highest {
+		if terms[i].Code && terms[i].idf == highest {
 			return true
 		}
 		if terms[i].idf >= nearlyAsRare*highest {

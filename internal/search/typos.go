@@ -5,10 +5,10 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/search/analysis"
 )
 
 // Correction is a misspelled word of a query, and the word that replaced it.
@@ -24,12 +24,10 @@ type Corrected struct {
 }
 
 const (
-	oneTypoLetters      = 5  // the shortest word that is corrected
-	twoTypoLetters      = 9  // the shortest word that may have two typos
-	wrongInitialLetters = 7  // the shortest word that may start with a wrong key: short ones have too many rhymes
-	stemTypoLetters     = 6  // the shortest stem that is compared with other stems
-	maxTypoBytes        = 80 // longer words are left alone
-	maxUnknownWords     = 8  // per query: more suggest another language, and each costs a dictionary search
+	twoTypoLetters      = 9 // the shortest word that may have two typos
+	wrongInitialLetters = 7 // the shortest word that may start with a wrong key: short ones have too many rhymes
+	stemTypoLetters     = 6 // the shortest stem that is compared with other stems
+	maxUnknownWords     = 8 // per query: more suggest another language, and each costs a dictionary search
 )
 
 // Correct replaces each misspelled word of q.Text with the closest word of the documents that q may
@@ -38,8 +36,8 @@ const (
 //
 // The only error is ctx's.
 func (v *View) Correct(ctx context.Context, q Query) (out Corrected, err error) {
-	text := Truncate(q.Text)
-	suspects := slices.DeleteFunc(plainWords(text), func(w Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
+	text := analysis.Truncate(q.Text)
+	suspects := slices.DeleteFunc(analysis.PlainWords(text), func(w analysis.Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
 	if len(suspects) == 0 {
 		return out, nil
 	}
@@ -59,8 +57,8 @@ func Replace(query string, replacements map[string]string) (out Corrected) {
 		return out
 	}
 	var corrected strings.Builder
-	text, done := Truncate(query), 0
-	for _, w := range plainWords(text) {
+	text, done := analysis.Truncate(query), 0
+	for _, w := range analysis.PlainWords(text) {
 		c := Correction{Original: text[w.Start:w.End], Corrected: replacements[text[w.Start:w.End]]}
 		if c.Corrected == "" {
 			continue
@@ -107,11 +105,11 @@ func (r *searchRun) selectChunks(ctx context.Context) error {
 }
 
 func (q *Query) isCommonWord(word string) bool {
-	return isStopWord(word) || isQuestionWord(word) || q.IsCommonWord != nil && q.IsCommonWord(word)
+	return analysis.IsStopWord(word) || analysis.IsQuestionWord(word) || q.IsCommonWord != nil && q.IsCommonWord(word)
 }
 
 // findReplacements maps the suspects that no document matches to their corrections, or to "" if they have none.
-func (r *searchRun) findReplacements(text string, suspects []Range) map[string]string {
+func (r *searchRun) findReplacements(text string, suspects []analysis.Range) map[string]string {
 	replacements, seen := make(map[string]string), make(map[string]bool)
 	var synonyms map[string][]alternative
 	for _, w := range suspects {
@@ -120,19 +118,19 @@ func (r *searchRun) findReplacements(text string, suspects []Range) map[string]s
 			continue
 		}
 		seen[typed] = true
-		word := string(normalize(nil, typed))
-		if r.hasSpelling(string(markSpelling) + word) {
+		word := string(analysis.Normalize(nil, typed))
+		if r.hasSpelling(string(analysis.MarkSpelling) + word) {
 			continue
 		}
 		if synonyms == nil {
 			synonyms = r.synonymsOfQuery()
 		}
-		t := &r.view.lookUp([]queryTerm{r.plainTerm(queryTerm{word: word})})[0]
+		t := &r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0]
 		if r.isKnown(t) || len(synonyms[word]) > 0 {
 			continue
 		}
 		if r.addAlternatives(t, r.alternativesOf(t, nil)); !r.isKnown(t) {
-			replacements[typed] = withCaseOf(typed, r.closestWord(t))
+			replacements[typed] = analysis.WithCaseOf(typed, r.closestWord(t))
 		}
 	}
 	return replacements
@@ -159,16 +157,16 @@ func (r *searchRun) firstAllowedOf(n namedDoc) (uint32, bool) {
 // closestWord returns the word of a visible document that was most likely meant, or "". It tries
 // the likelier kinds of typos first.
 func (r *searchRun) closestWord(t *wordTerm) string {
-	word := t.word
+	word := t.Word
 	found := r.spellingsNear(word, 1, false)
 	if len(found) == 0 {
-		short := countLetters(word) < wrongInitialLetters
+		short := analysis.CountLetters(word) < wrongInitialLetters
 		found = slices.DeleteFunc(r.spellingsNear(word, 1, true), func(w string) bool { return short && hasWrongKey(word, w) })
 	}
 	if len(found) == 0 && len(r.splitCompound(t)) == 2 {
 		return "" // a compound of known words
 	}
-	if len(found) == 0 && countLetters(word) >= twoTypoLetters {
+	if len(found) == 0 && analysis.CountLetters(word) >= twoTypoLetters {
 		found = r.spellingsNear(word, 2, false)
 	}
 	if len(found) == 0 {
@@ -181,7 +179,7 @@ func (r *searchRun) closestWord(t *wordTerm) string {
 	best, bestCost, bestCount := "", 0, 0
 	for _, candidate := range found {
 		cost, count := typoCost(word, candidate), 0
-		if !isStopWord(candidate) { // frequent, but of no use to a search
+		if !analysis.IsStopWord(candidate) { // frequent, but of no use to a search
 			count = r.countVisible(candidate)
 		}
 		if best == "" || cmp.Or(cmp.Compare(cost, bestCost), cmp.Compare(bestCount, count)) < 0 {
@@ -196,8 +194,8 @@ func (r *searchRun) closestWord(t *wordTerm) string {
 func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (found []string) {
 	for i := range r.view.segs {
 		d := &r.view.segs[i].seg.terms
-		for at := range d.near(string(markSpelling), word, edits, anyInitial, r.view.segs[i].visibleTerms()) {
-			if term := d.term(at)[1:]; utf8.RuneCount(term) >= oneTypoLetters-1 && r.isSpellingVisible(i, d.list(at)) {
+		for at := range d.near(string(analysis.MarkSpelling), word, edits, anyInitial, r.view.segs[i].visibleTerms()) {
+			if term := d.term(at)[1:]; utf8.RuneCount(term) >= analysis.MinTypoLetters-1 && r.isSpellingVisible(i, d.list(at)) {
 				found = append(found, string(term))
 			}
 		}
@@ -210,7 +208,7 @@ func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (foun
 func (r *searchRun) inflectionsNear(word string) (found []string) {
 	for j := range r.stemmers() {
 		s := &r.cachedStemmers[j]
-		stem := s.stem(word)
+		stem := s.Stem(word)
 		if utf8.RuneCountInString(stem) < stemTypoLetters {
 			continue
 		}
@@ -223,26 +221,26 @@ func (r *searchRun) inflectionsNear(word string) (found []string) {
 			}
 		}
 	}
-	if len(found) == 0 && strings.HasSuffix(word, "s") && len(word) > oneTypoLetters+1 {
+	if len(found) == 0 && strings.HasSuffix(word, "s") && len(word) > analysis.MinTypoLetters+1 {
 		return r.spellingsNear(word[:len(word)-1], 1, false)
 	}
-	if len(found) == 0 && len(word) > oneTypoLetters { // the documents' language may have no stemmer, or be unknown
+	if len(found) == 0 && len(word) > analysis.MinTypoLetters { // the documents' language may have no stemmer, or be unknown
 		return r.spellingsNear(word+"s", 1, false)
 	}
 	return found
 }
 
 // appendInflections appends the visible words of a segment that have a stem and resemble typed.
-func (r *searchRun) appendInflections(found []string, seg int, stem string, s *stemmer, typed string) []string {
+func (r *searchRun) appendInflections(found []string, seg int, stem string, s *analysis.Stemmer, typed string) []string {
 	const (
 		maxEdits    = 4 // the typo and an ending
 		stemmedTail = 2 // final letters of a stem that may differ from the word
 	)
 	d := &r.view.segs[seg].seg.terms
 	prefix := clip.Bytes(stem, len(stem)-stemmedTail)
-	for at, rest := range d.withPrefix(string(markSpelling) + prefix) {
+	for at, rest := range d.withPrefix(string(analysis.MarkSpelling) + prefix) {
 		word := prefix + string(rest)
-		if s.stem(word) == stem && editDistance(typed, word) <= maxEdits && r.isSpellingVisible(seg, d.list(at)) {
+		if s.Stem(word) == stem && analysis.EditDistance(typed, word) <= maxEdits && r.isSpellingVisible(seg, d.list(at)) {
 			found = append(found, word)
 		}
 	}
@@ -252,8 +250,8 @@ func (r *searchRun) appendInflections(found []string, seg int, stem string, s *s
 // countVisible counts the visible chunks that match a word, up to a limit.
 func (r *searchRun) countVisible(word string) (n int) {
 	const enough = 10_000
-	for _, l := range r.view.lookUp([]queryTerm{r.plainTerm(queryTerm{word: word})})[0].lists {
-		for p := readPostings(l.list); l.share > 1-foldedShare && n < enough && p.next(); {
+	for _, l := range r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0].lists {
+		for p := readPostings(l.list); l.share > 1-analysis.FoldedShare && n < enough && p.next(); {
 			if r.isAllowed(l.seg, uint32(p.chunk)) {
 				n++
 			}
@@ -262,78 +260,16 @@ func (r *searchRun) countVisible(word string) (n int) {
 	return n
 }
 
-// countLetters does not count marks, such as the vowel signs of Indic scripts.
-func countLetters(word string) (n int) {
-	for _, r := range word {
-		if r < utf8.RuneSelf || !unicode.IsMark(r) {
-			n++
-		}
+// typoCost ranks the words that typed may stand for: by edit distance, and then a word that has
+// all typed letters before one for which a wrong key was hit.
+func typoCost(typed, word string) int {
+	if hasWrongKey(typed, word) {
+		return 2*analysis.EditDistance(typed, word) + 1
 	}
-	return n
+	return 2 * analysis.EditDistance(typed, word)
 }
 
-// withCaseOf capitalises a lower-case word as typed is.
-func withCaseOf(typed, word string) string {
-	if word == "" {
-		return ""
-	}
-	if first, _ := utf8.DecodeRuneInString(typed); !unicode.IsUpper(first) {
-		return word
-	}
-	first, size := utf8.DecodeRuneInString(word)
-	return string(unicode.ToTitle(first)) + word[size:]
-}
-
-// plainWords returns the words of a query that may be corrected.
-func plainWords(text string) (words []Range) {
-	quoted := quotedRanges(text)
-	inBackticks := false
-	for at := 0; at < len(text); {
-		end := len(text)
-		if n := strings.IndexFunc(text[at:], endsField); n >= 0 {
-			end = at + n
-		}
-		field := strings.TrimRight(text[at:end], ".:")
-		isQuoted := slices.ContainsFunc(quoted, func(q Range) bool { return q.Start < end && at < q.End })
-		if len(field) >= oneTypoLetters && !inBackticks && !isQuoted && !strings.HasPrefix(text[end:], "(") && isProse(field) {
-			words = appendPlainWords(words, field, at)
-		}
-		inBackticks = inBackticks != (strings.Count(field, "`")%2 == 1)
-		_, size := utf8.DecodeRuneInString(text[end:])
-		at = end + size
-	}
-	return words
-}
-
-// endsField reports whether r separates words in prose, and is unusual inside codes and paths.
-func endsField(r rune) bool {
-	if r < utf8.RuneSelf {
-		return r <= '"' || r == ',' || r == ';' || r == '?' || r == '(' || r == ')' // from white space to ! and "
-	}
-	class := classOf(r)
-	return class == classDense || class == classSymbol || class == classBreak && !joinsWords(r)
-}
-
-func joinsWords(r rune) bool {
-	return r == '-' || r == '\'' || r == '’' || r == '\u2010' || r == '\u2011'
-}
-
-// isProse reports whether a field is a word or two hyphenated words, and not a code, path or flag.
-func isProse(field string) bool {
-	return !strings.HasPrefix(field, "-") && strings.Count(field, "-") < 2 &&
-		!strings.ContainsFunc(field, func(r rune) bool { return classOf(r) != classWord && !joinsWords(r) })
-}
-
-// appendPlainWords appends the long words of a field that have no capital after their first letter.
-func appendPlainWords(words []Range, field string, offset int) []Range {
-	for word := range strings.FieldsFuncSeq(field, joinsWords) {
-		at := strings.Index(field, word)
-		_, first := utf8.DecodeRuneInString(word)
-		n := countLetters(word)
-		if n >= oneTypoLetters && len(word) <= maxTypoBytes && !strings.ContainsFunc(word[first:], unicode.IsUpper) {
-			words = append(words, Range{offset + at, offset + at + len(word)})
-		}
-		field, offset = field[at+len(word):], offset+at+len(word)
-	}
-	return words
+// hasWrongKey reports whether typed has a letter that word lacks.
+func hasWrongKey(typed, word string) bool {
+	return strings.ContainsFunc(typed, func(r rune) bool { return !strings.ContainsRune(word, r) })
 }

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 )
 
 func correct(t testing.TB, v *search.View, q search.Query) search.Corrected {
@@ -83,14 +84,14 @@ func TestCorrectionsIgnoreFilteredHiddenAndDeletedDocuments_K3(t *testing.T) {
 	masked := filtered.Restrict(new(search.AccessCache), search.Reader{
 		RuleOf: func(id string) (*kb.AccessRule, bool) { return map[string]*kb.AccessRule{"secret": {}}[id], true },
 		Allows: func(rule *kb.AccessRule) bool { return rule == nil }})
-	filter, err := search.ParseFilter(`document = "public"`)
+	onlyPublic, err := filter.Parse(`document = "public"`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for typed, want := range map[string]string{"Zepelin": "", "Falken": "Falkon", "Falkin": "Falkon", "Wartung": "Warnung", "Xericht": "Bericht", "berichx": "bericht"} {
 		q := words(typed)
 		got := []string{correct(t, alone, q).Text, correct(t, x.View(), q).Text, correct(t, masked, q).Text}
-		q.Filter = filter
+		q.Filter = onlyPublic
 		c := correct(t, filtered, q)
 		if got = append(got, c.Text); !slices.Equal(got, []string{want, want, want, want}) {
 			t.Errorf("%s: corrected to %q without the document, after its deletion, with a mask and with a filter, want %q", typed, got, want)

@@ -11,10 +11,11 @@ import (
 
 	"github.com/blevesearch/bleve/v2"
 	"github.com/philippgille/chromem-go"
-	_ "modernc.org/sqlite" // the SQLite that has FTS5 built in
+	_ "modernc.org/sqlite"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/searchtest"
 )
 
@@ -40,7 +41,7 @@ func BenchmarkP4_Vectors(b *testing.B) {
 			base := searchtest.Timed(b, "granary", 0, func(i int) {
 				find(b, v, search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Vector: asked[i%queries]}}})
 			})
-			f, err := search.ParseFilter("metadata.bucket = 7")
+			f, err := filter.Parse("metadata.bucket = 7")
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -1,0 +1,73 @@
+package analysis
+
+import (
+	"slices"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// EditTable computes the edit distance between a word and a text that grows letter by letter. An
+// insertion, a deletion, a substitution and a swap of neighbours each count as one edit (optimal
+// string alignment). Accents are ignored.
+type EditTable struct {
+	word, Text []rune
+	rows       []uint8 // row n has the distances from text[:n] to each prefix of word
+}
+
+// NewEditTable returns the table of word and an empty text.
+func NewEditTable(word string) *EditTable {
+	t := &EditTable{rows: make([]uint8, 1, 256)}
+	for _, r := range word {
+		t.word, t.rows = append(t.word, BaseLetter(r)), append(t.rows, uint8(len(t.rows)))
+	}
+	return t
+}
+
+// BaseLetter returns a Latin, Greek or Cyrillic letter without its accents.
+func BaseLetter(r rune) rune {
+	if r < utf8.RuneSelf || r > 0x04FF && (r < 0x1E00 || r > 0x1FFF) {
+		return r
+	}
+	var encoded [utf8.UTFMax]byte
+	if parts := norm.NFD.Properties(utf8.AppendRune(encoded[:0], r)).Decomposition(); len(parts) > 0 {
+		r, _ = utf8.DecodeRune(parts)
+	}
+	return r
+}
+
+// Truncate keeps the first n letters of the text.
+func (t *EditTable) Truncate(n int) { t.Text, t.rows = t.Text[:n], t.rows[:(n+1)*(len(t.word)+1)] }
+
+// Push appends a letter to the text. It returns the lowest distance that any continuation can have.
+func (t *EditTable) Push(r rune) (least int) {
+	n, width := len(t.Text), len(t.word)+1
+	t.rows = slices.Grow(t.rows, width)[:(n+2)*width]
+	above, row := t.rows[n*width:][:width], t.rows[(n+1)*width:][:width]
+	row[0] = above[0] + 1
+	least = int(row[0])
+	for i, w := range t.word {
+		d := above[i]
+		if w != r {
+			d = 1 + min(d, above[i+1], row[i])
+			if i > 0 && n > 0 && w == t.Text[n-1] && t.word[i-1] == r {
+				d = min(d, 1+t.rows[(n-1)*width+i-1])
+			}
+		}
+		row[i+1], least = d, min(least, int(d))
+	}
+	t.Text = append(t.Text, r)
+	return least
+}
+
+// Distance returns the distance between the word and the text.
+func (t *EditTable) Distance() int { return int(t.rows[len(t.rows)-1]) }
+
+// EditDistance returns the distance between two words, as an [EditTable] counts it.
+func EditDistance(a, b string) int {
+	t := NewEditTable(a)
+	for _, r := range b {
+		t.Push(BaseLetter(r))
+	}
+	return t.Distance()
+}

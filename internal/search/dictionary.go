@@ -1,0 +1,138 @@
+package search
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"slices"
+	"sort"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/search/analysis"
+)
+
+// termDict maps sorted terms to posting lists.
+type termDict struct {
+	blob        []byte   // all terms, one after another
+	offsets     []uint32 // term i is blob[offsets[i]:offsets[i+1]]
+	starts      []uint32 // its postings are postings[starts[i]:starts[i+1]]
+	postings    []byte
+	sparseIndex []uint64 // prefixKey of every sparseIndexStep-th term
+	lastPrefix  uint64   // prefixKey of the last term
+	cache       *termCache
+}
+
+func (d *termDict) len() int { return max(0, len(d.offsets)-1) }
+
+func (d *termDict) term(i int) []byte { return d.blob[d.offsets[i]:d.offsets[i+1]] }
+
+func (d *termDict) list(i int) []byte { return d.postings[d.starts[i]:d.starts[i+1]] }
+
+// sparseIndexStep is the number of terms per entry of a dictionary's sparse index.
+const sparseIndexStep = 8
+
+// prefixKey returns the first eight bytes of a term as a number that sorts like them.
+func prefixKey[T string | []byte](term T) uint64 {
+	var head [8]byte
+	copy(head[:], term)
+	return binary.BigEndian.Uint64(head[:])
+}
+
+// buildSparseIndex prepares a complete dictionary for lookups. Every query word is looked up in
+// every segment. With the sparse index, most steps of a lookup compare integers that are adjacent
+// in memory.
+func (d *termDict) buildSparseIndex() {
+	d.cache = new(termCache)
+	d.sparseIndex = make([]uint64, d.len()/sparseIndexStep)
+	for i := range d.sparseIndex {
+		d.sparseIndex[i] = prefixKey(d.term((i+1)*sparseIndexStep - 1))
+	}
+	if n := d.len(); n > 0 {
+		d.lastPrefix = prefixKey(d.term(n - 1))
+	}
+}
+
+// search returns the index of the first term that is not less than term.
+func (d *termDict) search(term string) int {
+	head := prefixKey(term)
+	if head > d.lastPrefix { // typical for folded terms in a language without accents
+		return d.len()
+	}
+	before, tied := slices.BinarySearch(d.sparseIndex, head)
+	after := before
+	if tied {
+		after += sort.Search(len(d.sparseIndex)-before, func(i int) bool { return d.sparseIndex[before+i] > head })
+	}
+	from, to := before*sparseIndexStep, min(d.len(), (after+1)*sparseIndexStep-1)
+	return from + sort.Search(to-from, func(i int) bool { return string(d.term(from+i)) >= term })
+}
+
+// find returns the index of a term.
+func (d *termDict) find(term string) (int, bool) {
+	i := d.search(term)
+	return i, i < d.len() && string(d.term(i)) == term
+}
+
+// withPrefix yields the index and the remainder of each term that starts with prefix.
+func (d *termDict) withPrefix(prefix string) iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		for i := d.search(prefix); i < d.len(); i++ {
+			if rest, ok := bytes.CutPrefix(d.term(i), []byte(prefix)); !ok || !yield(i, rest) {
+				return
+			}
+		}
+	}
+}
+
+// near yields the indexes of the terms that consist of mark and a word within some edits of word.
+// It treats the sorted terms as a trie, and skips all terms with a prefix that is too distant.
+// It also skips the terms that are not in among, unless that is nil.
+func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bitmap) iter.Seq[int] {
+	prefix := mark
+	if _, size := utf8.DecodeRuneInString(word); !anyInitial {
+		prefix += word[:size]
+	}
+	return func(yield func(int) bool) {
+		t := analysis.NewEditTable(word)
+		for i, end := d.search(prefix), d.search(prefix+"\xff"); i < end; {
+			if among != nil {
+				next, ok := among.next(uint32(i))
+				if i = int(next); !ok || i >= end {
+					return
+				}
+			}
+			term, distant := d.term(i), false
+			at, n := len(mark), 0
+			for ; at < len(term) && !distant; n++ {
+				r, size := utf8.DecodeRune(term[at:])
+				if r, at = analysis.BaseLetter(r), at+size; n >= len(t.Text) || t.Text[n] != r {
+					t.Truncate(n)
+					distant = t.Push(r) > edits
+				}
+			}
+			if distant {
+				t.Truncate(n - 1)
+				i = d.skipPrefix(i, end, term[:at])
+				continue
+			}
+			if t.Truncate(n); t.Distance() <= edits && !yield(i) {
+				return
+			}
+			i++
+		}
+	}
+}
+
+// skipPrefix returns the first term in (i, end] that lacks the prefix of term i. It gallops, because
+// few terms share most prefixes.
+func (d *termDict) skipPrefix(i, end int, prefix []byte) int {
+	lacks := func(j int) bool {
+		term := d.term(j)
+		return len(term) < len(prefix) || string(term[:len(prefix)]) != string(prefix)
+	}
+	step := 1
+	for ; i+step < end && !lacks(i+step); step *= 2 {
+		i += step
+	}
+	return i + 1 + sort.Search(min(step, end-i)-1, func(j int) bool { return lacks(i + 1 + j) })
+}

@@ -1,0 +1,103 @@
+package filter
+
+import (
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// metadataComparison compares a metadata value according to its type.
+type metadataComparison struct {
+	key   string
+	op    operator
+	value string
+	like  pattern // for opHas
+
+	number   kb.Number
+	isNumber bool
+	from, to string // range of a time or a date, see sortableTime
+}
+
+func newMetadataComparison(key string, op operator, value string) *metadataComparison {
+	m := &metadataComparison{key: key, op: op, value: value, like: newPattern(value)}
+	m.number, m.isNumber = kb.NumberOf(value)
+	if from, to, ok := parseTimeRange(value); ok {
+		m.from, m.to = sortableTime(kb.TimeText(from)), sortableTime(kb.TimeText(to))
+	}
+	return m
+}
+
+func (m *metadataComparison) Match(d *Document, _ uint32) bool {
+	v := d.lookup(m.key)
+	switch {
+	case v == nil:
+		return false
+	case v.Type != kb.ValueList:
+		return m.MatchValue(v.Value, v.Type, false)
+	}
+	for item, typ := range kb.ListItems(v.Value) {
+		if m.MatchValue(item, typ, true) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *metadataComparison) Column() (Field, bool) {
+	return Field{KindMetadata, m.key}, true
+}
+
+func (m *metadataComparison) MatchValue(value string, typ kb.ValueType, inList bool) bool {
+	switch {
+	case m.op == opHas && inList && m.like.literal:
+		return strings.EqualFold(value, m.value)
+	case m.op == opHas:
+		return m.like.match(value)
+	}
+	switch typ {
+	case kb.ValueNumber:
+		x, ok := kb.NumberOf(value)
+		return ok && m.isNumber && m.op.holds(x.Compare(m.number))
+	case kb.ValueTime:
+		return m.from != "" && m.matchTime(sortableTime(value))
+	case kb.ValueBoolean:
+		return (m.value == "true" || m.value == "false") && m.op.holds(strings.Compare(value, m.value))
+	}
+	return m.matchText(value)
+}
+
+// matchText compares a text value. Ordering operators compare numerically if both sides are numbers.
+func (m *metadataComparison) matchText(value string) bool {
+	if m.op != opEqual && m.isNumber {
+		if x, ok := kb.NumberOf(value); ok {
+			return m.op.holds(x.Compare(m.number))
+		}
+	}
+	return m.op.holds(strings.Compare(value, m.value))
+}
+
+func (m *metadataComparison) matchTime(value string) bool {
+	switch {
+	case value < m.from:
+		return m.op.holds(-1)
+	case value > m.to:
+		return m.op.holds(1)
+	}
+	return m.op.holds(0)
+}
+
+// sortableTime makes a UTC timestamp sort chronologically as text: 12:00:00 sorts before
+// 12:00:00.5, but 12:00:00Z sorts after it.
+func sortableTime(text string) string { return strings.TrimSuffix(text, "Z") }
+
+// parseTimeRange parses a timestamp, or a date, which stands for the whole day in UTC.
+func parseTimeRange(value string) (from, to time.Time, ok bool) {
+	if t, err := time.Parse(time.RFC3339Nano, value); err == nil {
+		return t, t, true
+	}
+	if t, err := time.Parse(time.DateOnly, value); err == nil {
+		return t, t.AddDate(0, 0, 1).Add(-1), true
+	}
+	return time.Time{}, time.Time{}, false
+}
