@@ -261,6 +261,17 @@ linters:
             - {pkg: granary.dev/granary/internal/pipeline, desc: "the gateway knows the API and the domain's errors"}
             - {pkg: granary.dev/granary/cmd, desc: "nothing imports upwards"}
             - {pkg: github.com/asynkron/protoactor-go, desc: "only in actors and cluster"}
+        gateway-rpc:
+          files: ["**/gateway/rpc/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/gateway, desc: "every part of the gateway imports it"}]
+        gateway-caller:
+          files: ["**/gateway/caller/*.go", "!$test"]
+          deny: [{pkg: granary.dev/granary/gateway/service, desc: "handlers import authentication, not the reverse"}]
+        gateway-services:
+          files: ["**/gateway/service/**/*.go", "!$test"]
+          deny:
+            - {pkg: granary.dev/granary/gateway/service/, desc: "services share code through service.Backend"}
+            - {pkg: granary.dev/granary/gateway/transfer, desc: "it imports the services"}
         prometheus:
           files: ["**/*.go", "!**/cmd/internal/metrics/*.go", "!**/cmd/granary-autoscaler/*.go", "!$test"]
           deny:

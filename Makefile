@@ -152,7 +152,7 @@ generate: ## Generate code, permissions and the reference of the API from the pr
 	rm -rf proto/gen
 	$(BUF) generate
 	@GO="$(GO)" deploy/clients.sh generate
-	$(GO) run ./cmd/internal/permissions gateway/permissions_gen.go
+	$(GO) run ./cmd/internal/permissions gateway/caller/permissions_gen.go
 	$(GO) run ./cmd/internal/reference .
 	$(GO) test ./cmd/internal/metrics -run ReferenceTables -update
 	$(GO) test ./cmd/granary -count 1 -vet=off -run TestCLIReferenceIsUpToDate -update

@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/embedded"
 )
@@ -45,7 +46,7 @@ func BenchmarkAudited(b *testing.B) {
 	}
 	g := quickGrains{}
 	open := func(a gateway.Auditor) http.Handler {
-		door, err := gateway.New(gateway.Config{Grains: g, Blobs: newBlobs(), Verifier: authority, UploadKey: gateway.Secret(strings.Repeat("k", 32)), Audit: a})
+		door, err := gateway.New(gateway.Config{Grains: g, Blobs: newBlobs(), Verifier: authority, UploadKey: caller.Secret(strings.Repeat("k", 32)), Audit: a})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -7,13 +7,17 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connecthttp"
 
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Auditor makes records of calls durable; [granary.dev/granary/gateway/audit.Log] is one.
@@ -24,24 +28,16 @@ type Auditor interface {
 	Record(a journal.Access) error
 }
 
-// Kinds of credentials, as the audit has them.
-const (
-	credentialToken    = "token"
-	credentialAPIKey   = "api_key"
-	credentialScoped   = "scoped_token"
-	credentialOperator = "operator"
-)
-
 // audited records each call before its answer leaves, refusals too (I1): a call of one
 // answer before that answer, a stream when it is opened and when it ends. It stands
 // outside of encodeErrors, so that it records what the client is told.
 func (g *Gateway) audited(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
-		callOf(ctx).remote = g.remote(ctx)
+		caller.FromContext(ctx).Remote = g.remote(ctx)
 		if g.cfg.Audit == nil {
 			return next(ctx, spec, stream)
 		}
-		s := &auditedStream{ServerStream: stream, g: g, ctx: ctx, spec: spec, start: g.now()}
+		s := &auditedStream{ServerStream: stream, g: g, ctx: ctx, spec: spec, start: time.Now()}
 		err := g.cfg.Audit.Ready()
 		if errors.Is(err, journal.ErrFull) && hasVerb(spec.Procedure, freeing) {
 			err = nil // the last room is for what makes more
@@ -76,10 +72,10 @@ func (s *auditedStream) Receive(msg any) error {
 		return err
 	}
 	s.received = true
-	s.tenant, s.resource = s.g.subjects[s.spec.Procedure].of(msg)
+	s.tenant, s.resource = s.g.resources[s.spec.Procedure].of(msg)
 	s.targets = targetsOf(msg)
-	if callOf(s.ctx).operator.Subject != "" { // before the call, which may end the tenant
-		s.tenant = s.g.scopeNow(s.ctx, s.tenant)
+	if caller.FromContext(s.ctx).Operator.Subject != "" { // before the call, which may end the tenant
+		s.tenant = s.g.auth.AuditScope(s.ctx, s.tenant)
 	}
 	if s.spec.StreamType == connect.StreamTypeUnary {
 		return nil
@@ -125,19 +121,19 @@ func (s *auditedStream) changes() bool {
 }
 
 func (s *auditedStream) record(phase string, err error) error {
-	c := callOf(s.ctx)
-	a := journal.Access{Time: s.start, Phase: phase, Tenant: journal.AuditScope(c.principal.Tenant, c.principal.since), Principal: c.principal.Subject,
-		Method: "unknown", Resource: s.resource, Remote: c.remote, RequestID: c.requestID, Code: "ok", Reason: c.bypass,
-		Duration: s.g.now().Sub(s.start), Count: 1}
+	c := caller.FromContext(s.ctx)
+	a := journal.Access{Time: s.start, Phase: phase, Tenant: journal.AuditScope(c.Principal.Tenant, c.Principal.TenantSince), Principal: c.Principal.Subject,
+		Method: "unknown", Resource: s.resource, Remote: c.Remote, RequestID: c.RequestID, Code: "ok", Reason: c.Bypass,
+		Duration: time.Since(s.start), Count: 1}
 	switch {
-	case c.operator.Subject != "":
-		a.Tenant, a.Principal, a.Credential = s.tenant, c.operator.Subject, credentialOperator
-	case c.principal.Scoped:
-		a.Credential, a.KeyID = credentialScoped, c.principal.parentID()
-	case c.principal.KeyID != "":
-		a.Credential, a.KeyID = credentialAPIKey, c.principal.KeyID
-	case c.principal.Subject != "":
-		a.Credential = credentialToken
+	case c.Operator.Subject != "":
+		a.Tenant, a.Principal, a.Credential = s.tenant, c.Operator.Subject, caller.CredentialOperator
+	case c.Principal.Scoped:
+		a.Credential, a.KeyID = caller.CredentialScoped, c.Principal.ParentID()
+	case c.Principal.KeyID != "":
+		a.Credential, a.KeyID = caller.CredentialAPIKey, c.Principal.KeyID
+	case c.Principal.Subject != "":
+		a.Credential = caller.CredentialToken
 	}
 	if s.spec.Schema != nil { // a method this server has: others' names are strangers' words
 		a.Method = strings.TrimPrefix(s.spec.Procedure, "/")
@@ -157,20 +153,7 @@ func (s *auditedStream) record(phase string, err error) error {
 	if len(s.targets) == 0 || connect.CodeOf(err) == connect.CodeInvalidArgument {
 		return s.g.cfg.Audit.Record(a)
 	}
-	return s.g.recordEach(a, s.targets, c.failedTargets)
-}
-
-// scopeNow is the part of the audit of who has a tenant's name now: what operators do to
-// it, it sees. When the tenant cannot be asked it is the first one's.
-func (g *Gateway) scopeNow(ctx context.Context, tenant string) string {
-	if !ValidTenant(tenant) {
-		return tenant
-	}
-	t, err := g.standing(context.WithoutCancel(ctx), callerID{tenant: tenant, subject: operatorSubject})
-	if err != nil || t.access.GetSince() == nil {
-		return tenant
-	}
-	return journal.AuditScope(tenant, t.access.GetSince().AsTime())
+	return s.g.recordEach(a, s.targets, c.FailedTargets)
 }
 
 // refuse is the answer of a call that could not be recorded. doubt: it may have been
@@ -178,7 +161,7 @@ func (g *Gateway) scopeNow(ctx context.Context, tenant string) string {
 func (s *auditedStream) refuse(err error, doubt bool) error {
 	s.refused = true
 	s.g.log.DebugContext(s.ctx, "request rejected: cannot write the audit log", slog.String("method", s.spec.Procedure),
-		slog.String("request_id", callOf(s.ctx).requestID), slog.Any("error", err))
+		slog.String("request_id", caller.FromContext(s.ctx).RequestID), slog.Any("error", err))
 	e := kb.Errorf(kb.CodeUnavailable, kb.ReasonAuditUnavailable, "The request was rejected because the audit log is unavailable. Retry later.")
 	if errors.Is(err, journal.ErrFull) {
 		e.Message = "The request was rejected because the server has no disk space for the audit log. Deletes still work and free up space."
@@ -192,7 +175,7 @@ func (s *auditedStream) refuse(err error, doubt bool) error {
 	if info, ok := connect.CallInfoForServerContext(s.ctx); ok {
 		setErrorHeaders(info, e)
 	}
-	return wireError(e, callOf(s.ctx))
+	return wireError(e, caller.FromContext(s.ctx))
 }
 
 // maxHops bounds how many proxies are looked through.
@@ -246,4 +229,37 @@ func textOf(a netip.Addr, ok bool) string {
 		return ""
 	}
 	return a.String()
+}
+
+// targetsOf returns the knowledge bases of a request that names several, for the audit log.
+func targetsOf(msg any) (names []string) {
+	m, ok := msg.(interface{ GetKnowledgeBases() []*v1.SearchTarget })
+	if !ok || len(m.GetKnowledgeBases()) > maxSearchTargets {
+		return nil
+	}
+	for _, t := range m.GetKnowledgeBases() {
+		if id := strings.TrimPrefix(t.GetKnowledgeBase(), rpc.KnowledgeBasesPrefix); rpc.ValidKnowledgeBase(id) {
+			names = append(names, rpc.KnowledgeBasesPrefix+id)
+		}
+	}
+	return names
+}
+
+// maxSearchTargets is the limit of SearchRequest.knowledge_bases.
+const maxSearchTargets = 16
+
+// recordEach writes an audit record for each resource, with its own outcome. They are written concurrently, to share one disk sync.
+func (g *Gateway) recordEach(a journal.Access, resources []string, failed map[string]*kb.Error) error {
+	var all sync.WaitGroup
+	errs := make([]error, len(resources))
+	for i, resource := range resources {
+		record := a
+		record.Resource = resource
+		if e := failed[resource]; e != nil {
+			record.Code, record.Reason = rpc.Codes[e.Code].String(), e.Reason
+		}
+		all.Go(func() { errs[i] = g.cfg.Audit.Record(record) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }

@@ -19,6 +19,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -103,7 +104,7 @@ func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
 	})
 	for _, m := range publicMethods(t) {
 		name := string(m.Parent().FullName()) + "/" + string(m.Name())
-		token := w.token(gateway.RoleAdmin)
+		token := w.token(caller.RoleAdmin)
 		if ofOperators("/" + name) {
 			token = w.operatorToken()
 		}
@@ -141,7 +142,7 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 	w := start(t, withAudit(a))
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
 	before := time.Now()
-	_, _ = w.post(w.token(gateway.RoleViewer), getKB, `{"name":"handbook"}`, "X-Request-Id", "r-1")
+	_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, "X-Request-Id", "r-1")
 	r := a.one(t)
 	if r.Tenant != "acme" || r.Principal != "ada" || r.Credential != "token" || r.Method != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" ||
 		r.Resource != "knowledgeBases/handbook" || r.RequestID != "r-1" || r.Code != "ok" || r.Reason != "" || r.Time.Before(before) || r.Duration <= 0 {
@@ -150,16 +151,16 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 	if h := w.grains.last(t).kb().GetHeader(); h.GetRemote() != "127.0.0.1" {
 		t.Errorf("the grain is told the client is at %q", h.GetRemote())
 	}
-	_, _ = w.post(w.token(gateway.RoleViewer), "/granary.v1.DocumentService/DeleteDocument", `{"name":"knowledgeBases/handbook/documents/d1"}`)
+	_, _ = w.post(w.token(caller.RoleViewer), "/granary.v1.DocumentService/DeleteDocument", `{"name":"knowledgeBases/handbook/documents/d1"}`)
 	if r := a.one(t); r.Code != "permission_denied" || r.Reason != kb.ReasonPermission || r.Principal != "ada" {
 		t.Errorf("a refusal: %+v", r)
 	}
-	_, _ = w.post(w.token(gateway.RoleEditor), "/granary.v1.DocumentService/CreateDocument",
+	_, _ = w.post(w.token(caller.RoleEditor), "/granary.v1.DocumentService/CreateDocument",
 		`{"spec":{"knowledgeBase":"handbook","documentId":"d1","displayName":"secret name"},"text":"secret text"}`)
 	if r := a.one(t); r.Resource != "knowledgeBases/handbook/documents/d1" {
 		t.Errorf("a document: %+v", r)
 	}
-	_, _ = w.post(w.token(gateway.RoleViewer), getKB, `{"name":"Se cret/../"}`)
+	_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"Se cret/../"}`)
 	if r := a.one(t); r.Resource != "" || r.Code != "invalid_argument" {
 		t.Errorf("what is no name: %+v", r)
 	}
@@ -174,8 +175,8 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 		t.Errorf("an operator's call about a tenant: %+v", r)
 	}
 	path := getKB + "?connect=v1&encoding=json&message=%7B%22name%22%3A%22handbook%22%7D"
-	res, _ := w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(gateway.RoleViewer))
-	_, _ = w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(gateway.RoleViewer), "If-None-Match", res.Header.Get("ETag"))
+	res, _ := w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(caller.RoleViewer))
+	_, _ = w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(caller.RoleViewer), "If-None-Match", res.Header.Get("ETag"))
 	if list := a.take(); len(list) != 2 || list[0].Code != "ok" || list[1].Code != "not_modified" {
 		t.Errorf("a read and its repetition: %+v", list)
 	}
@@ -190,7 +191,7 @@ func TestI1_RecordIsWrittenBeforeTheAnswerLeaves(t *testing.T) {
 	}}
 	w := start(t, withAudit(a))
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	for _, token := range []string{w.token(gateway.RoleViewer), "nonsense"} {
+	for _, token := range []string{w.token(caller.RoleViewer), "nonsense"} {
 		req := httptest.NewRequest(http.MethodPost, getKB, strings.NewReader(`{"name":"handbook"}`))
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -208,14 +209,14 @@ func TestI1_StreamsAreRecordedWhenTheyOpenAndWhenTheyEnd(t *testing.T) {
 	w.grains.answer(addReply(false))
 	body := enveloped(`{"spec":{"knowledgeBase":"handbook","documentId":"d1"}}`) + enveloped(`{"data":"YQ=="}`)
 	_, out := w.do(http.MethodPost, "/granary.v1.DocumentService/UploadDocument", body, "Content-Type", "application/connect+json",
-		"Authorization", "Bearer "+w.token(gateway.RoleEditor))
+		"Authorization", "Bearer "+w.token(caller.RoleEditor))
 	if list := a.take(); len(list) != 2 || list[0].Phase != journal.PhaseOpen || list[1].Phase != journal.PhaseEnd ||
 		list[1].Code != "ok" || list[1].Resource != "knowledgeBases/handbook/documents/d1" || !strings.Contains(out, "d1") {
 		t.Errorf("an upload: %+v, %s", list, out)
 	}
 	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{Code: int32(kb.CodeNotFound), Reason: kb.ReasonKnowledgeBaseNotFound}}})
 	_, _ = w.do(http.MethodPost, "/granary.v1.EventService/WatchEvents", enveloped(`{"knowledgeBase":"handbook"}`), "Content-Type", "application/connect+json",
-		"Authorization", "Bearer "+w.token(gateway.RoleViewer))
+		"Authorization", "Bearer "+w.token(caller.RoleViewer))
 	if list := a.take(); len(list) != 2 || list[0].Phase != journal.PhaseOpen || list[1].Code != "not_found" || list[1].Resource != "knowledgeBases/handbook" {
 		t.Errorf("a watch: %+v", list)
 	}
@@ -257,7 +258,7 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	}
 	a.ready = audit.ErrUnavailable
 	for _, path := range []string{getKB, deleteKB} {
-		res, out := w.post(w.token(gateway.RoleAdmin), path, `{"name":"handbook"}`)
+		res, out := w.post(w.token(caller.RoleAdmin), path, `{"name":"handbook"}`)
 		want("while the log is known to fail", out, "")
 		if res.StatusCode != http.StatusServiceUnavailable || res.Header.Get("Retry-After") != "1" {
 			t.Errorf("%d %v", res.StatusCode, res.Header)
@@ -267,13 +268,13 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 		t.Error("a grain was asked although nothing could be recorded")
 	}
 	a.ready, a.fail = nil, func(journal.Access) error { return errors.New("disk full, device sda1") }
-	_, out := w.post(w.token(gateway.RoleAdmin), getKB, `{"name":"handbook"}`)
+	_, out := w.post(w.token(caller.RoleAdmin), getKB, `{"name":"handbook"}`)
 	want("a read", out, "")
 	if strings.Contains(out, "sda1") {
 		t.Error("the answer has the disk's words")
 	}
 	w.grains.answer(&nodev1.KnowledgeBaseReply{Revision: 3, Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})
-	_, out = w.post(w.token(gateway.RoleAdmin), deleteKB, `{"name":"handbook"}`)
+	_, out = w.post(w.token(caller.RoleAdmin), deleteKB, `{"name":"handbook"}`)
 	want("a change that may have been applied", out, "unknown")
 	_, out = w.post("nonsense", getKB, `{"name":"handbook"}`)
 	want("a refusal", out, "")
@@ -307,7 +308,7 @@ func TestI1_ClientsAddressIsBelievedOfTrustedProxiesOnly(t *testing.T) {
 		for _, h := range c.headers {
 			headers = append(headers, "X-Forwarded-For", h)
 		}
-		_, _ = w.post(w.token(gateway.RoleViewer), getKB, `{"name":"handbook"}`, headers...)
+		_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, headers...)
 		if r := a.one(t); r.Remote != c.want || w.grains.last(t).kb().GetHeader().GetRemote() != c.want {
 			t.Errorf("%s: %s, want %s", what, r.Remote, c.want)
 		}

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -26,7 +27,7 @@ func BenchmarkUnary_P2(b *testing.B) {
 }
 
 // counting is a node's meter over an owner with tokens for all.
-func counting(b *testing.B) gateway.Meters {
+func counting(b *testing.B) caller.Meters {
 	h := ratelimit.New("n1", plenty{})
 	b.Cleanup(func() { h.Close(context.Background()) })
 	return metersOf{h}
@@ -35,7 +36,7 @@ func counting(b *testing.B) gateway.Meters {
 // metersOf is the holder as the gateway wants it, as in cmd/internal/node.
 type metersOf struct{ holder *ratelimit.Holder }
 
-func (m metersOf) Account(tenant string, k tenant.Meter) gateway.Account {
+func (m metersOf) Account(tenant string, k tenant.Meter) caller.Account {
 	return m.holder.Account(tenant, k)
 }
 
@@ -45,7 +46,7 @@ func (plenty) Lease(_ context.Context, _ string, _ tenant.Meter, _ string, q ten
 	return tenant.TokenLease{Seq: q.Seq, Window: 1, Left: time.Hour, Held: q.Held + 1<<30, Base: 1 << 30, Remaining: 1 << 30}, "all", nil
 }
 
-func benchUnary(b *testing.B, meters gateway.Meters) {
+func benchUnary(b *testing.B, meters caller.Meters) {
 	authority, err := auth.Open(filepath.Join(b.TempDir(), "key.pem"))
 	if err != nil {
 		b.Fatal(err)
@@ -57,7 +58,7 @@ func benchUnary(b *testing.B, meters gateway.Meters) {
 	g := &grains{}
 	g.answer(knowledgeBaseReply("handbook", 1))
 	door, err := gateway.New(gateway.Config{
-		Grains: g, Blobs: newBlobs(), Meters: meters, Verifier: authority, UploadKey: gateway.Secret(strings.Repeat("k", 32)),
+		Grains: g, Blobs: newBlobs(), Meters: meters, Verifier: authority, UploadKey: caller.Secret(strings.Repeat("k", 32)),
 	})
 	if err != nil {
 		b.Fatal(err)
@@ -90,7 +91,7 @@ func cpuTime(b *testing.B) int64 {
 func BenchmarkNew(b *testing.B) {
 	for b.Loop() {
 		_, err := gateway.New(gateway.Config{
-			Grains: &grains{}, Blobs: newBlobs(), UploadKey: gateway.Secret(strings.Repeat("k", 32)),
+			Grains: &grains{}, Blobs: newBlobs(), UploadKey: caller.Secret(strings.Repeat("k", 32)),
 			Verifier: verifierFunc(nil),
 		})
 		if err != nil {

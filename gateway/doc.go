@@ -1,31 +1,22 @@
-// Package gateway is the door of a node: one HTTP handler that speaks Connect,
-// gRPC and gRPC-Web (A6), knows who asks (B1), refuses what is not valid, and
-// passes the rest to the grains.
+// Package gateway is the API server of a node: one HTTP handler for Connect, gRPC and gRPC-Web (A6), with adapters
+// for other protocols. It holds the server, its routes and its interceptors. Package caller authenticates, and the
+// packages below service and transfer implement the RPCs.
 //
-// Authority: none over data, and none over the cluster ([Cluster]). What a
-// knowledge base or tenant answers is decided by its grain; the gateway only
-// decides who may ask, and turns answers and errors into the wire's form. It keeps
-// no state between requests: an upload in parts and a watched stream live in signed
-// or opaque tokens their clients hold, so that any node can serve the next request.
+// Authority: none over data or the cluster. Grains decide the responses; the gateway decides only who may call. It
+// keeps no state between requests: multipart uploads and event streams resume from tokens that the client holds,
+// so any node can serve the next request.
 //
 // Invariants:
 //
-//   - The tenant of every call to a grain comes from the verified credential,
-//     never from a message of the client (INV13).
-//   - Operators see and steer the cluster over a server of their own, on the same
-//     port: no credential is good for both, and an operator's for no tenant's data.
-//   - No RPC without a row in the table of roles is served.
-//   - No text of a foreign error reaches a client: only a [kb.Error] does. Every
-//     other error is logged in full and answered as INTERNAL with a request id.
-//   - Bytes of an upload are streamed, never held in memory whole.
-//   - A blob is deleted only when the grain itself answered that it did not take
-//     it. In every doubt it is left to the store's collection of unclaimed blobs.
+//   - The tenant of every call to a grain comes from the verified credential, never from the request (INV13).
+//   - Operators have their own server on the same port. No credential is valid for both.
+//   - An RPC without a row in the permission table is not served.
+//   - Only the text of a [kb.Error] reaches a client. Other errors are logged and returned as INTERNAL with a request id.
+//   - Uploads are streamed, never buffered whole.
+//   - A blob is deleted only after a grain has rejected it. Otherwise garbage collection removes it if it is unclaimed.
 //
-// The way of a request, outermost first: connection deadlines and CORS (plain
-// HTTP), then request id, access log, error table, recovery of panics, deadline,
-// authentication and role, decoding and validation, caching headers, handler. The
-// deadline comes before authentication, which must not wait for ever either, and
-// which adds a deadline of its own, the credential's end. Recovery stands inside
-// the first three, so that a panic too gets its request id, its line in the access
-// log and an answer from the table; those three run no code of a request.
+// A request passes, outermost first: connection deadlines, CORS, request id, tracing, access log, audit log, error
+// encoding, panic recovery, deadline, authentication, the disk-full check, validation, ETags, the handler. The
+// deadline comes before authentication, which may wait for the tenant. Recovery comes after the logs, so that a
+// panic is logged like any other error.
 package gateway

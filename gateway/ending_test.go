@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -39,8 +40,8 @@ func (w *world) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumen
 
 func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		verifier := verifierFunc(func(context.Context, string) (gateway.Principal, error) {
-			return gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"editor"}, Expires: time.Now().Add(soon)}, nil
+		verifier := verifierFunc(func(context.Context, string) (caller.Principal, error) {
+			return caller.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"editor"}, Expires: time.Now().Add(soon)}, nil
 		})
 		w := startInMemory(t, peppered, func(c *gateway.Config) { c.Verifier = verifier })
 		r := newRegistry(w)
@@ -71,8 +72,8 @@ func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) 
 
 func TestAWatchEndsWithItsCredential_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		verifier := verifierFunc(func(context.Context, string) (gateway.Principal, error) {
-			return gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(soon)}, nil
+		verifier := verifierFunc(func(context.Context, string) (caller.Principal, error) {
+			return caller.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(soon)}, nil
 		})
 		w := startInMemory(t, func(c *gateway.Config) { c.Verifier = verifier })
 		s := &stage{uid: "u1", head: 1}

@@ -14,12 +14,12 @@ import (
 // would cost more than all other work on it.
 type fastGzip struct {
 	*connectgzip.Compressor // decompresses requests
-	again                   *again
+	cache                   *responseCache
 	writers                 sync.Pool
 }
 
-func newFastGzip(a *again) *fastGzip {
-	return &fastGzip{Compressor: connectgzip.New(), again: a}
+func newFastGzip(a *responseCache) *fastGzip {
+	return &fastGzip{Compressor: connectgzip.New(), cache: a}
 }
 
 // Compress implements connect.Compressor.
@@ -36,9 +36,9 @@ func (g *fastGzip) writer(dst io.Writer) (*gzip.Writer, error) {
 	return gzip.NewWriterLevel(dst, gzip.BestSpeed)
 }
 
-// packed returns an answer that is given again as a whole file.
-func (g *fastGzip) packed(a *given) ([]byte, error) {
-	if p := a.packed.Load(); p != nil {
+// compress returns an answer that is given again as a whole file.
+func (g *fastGzip) compress(a *cachedResponse) ([]byte, error) {
+	if p := a.compressed.Load(); p != nil {
 		return *p, nil
 	}
 	var b bytes.Buffer
@@ -47,15 +47,15 @@ func (g *fastGzip) packed(a *given) ([]byte, error) {
 		return nil, err
 	}
 	defer g.writers.Put(w)
-	if _, err := w.Write(*a.plain.Load()); err != nil {
+	if _, err := w.Write(*a.encoded.Load()); err != nil {
 		return nil, err
 	}
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
 	p := b.Bytes()
-	if a.packed.CompareAndSwap(nil, &p) {
-		g.again.bytes.Add(int64(len(p)))
+	if a.compressed.CompareAndSwap(nil, &p) {
+		g.cache.bytes.Add(int64(len(p)))
 	}
 	return p, nil
 }
@@ -72,8 +72,8 @@ type gzipWriter struct {
 // Write implements io.Writer. What is known is a file by itself, behind which others may stand.
 func (w *gzipWriter) Write(p []byte) (int, error) {
 	if w.w == nil {
-		if a := w.from.again.find(p); a != nil {
-			packed, err := w.from.packed(a)
+		if a := w.from.cache.find(p); a != nil {
+			packed, err := w.from.compress(a)
 			if err != nil {
 				return 0, err
 			}

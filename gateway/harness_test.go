@@ -25,6 +25,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/memnet"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -288,7 +289,7 @@ func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...f
 	w.grains.fail(errors.New("no script"))
 	cfg := gateway.Config{
 		Grains: w.grains, Blobs: w.blobs, Verifier: authority, Operators: authority, Version: "test",
-		UploadKey: gateway.Secret(strings.Repeat("k", 32)), KeyPepper: gateway.Secret(strings.Repeat("p", 32)), WebhookSecrets: hookSecrets{}, Grace: 20 * time.Millisecond,
+		UploadKey: caller.Secret(strings.Repeat("k", 32)), KeyPepper: caller.Secret(strings.Repeat("p", 32)), WebhookSecrets: hookSecrets{}, Grace: 20 * time.Millisecond,
 		Logger: slog.New(slog.NewJSONHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 
 		CheckScopeFilter: func(string) error { return nil },

@@ -15,6 +15,7 @@ import (
 	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -106,13 +107,13 @@ func (h *healthServer) watch(ctx context.Context, _ connect.Spec, stream connect
 	if err := stream.Receive(&req); err != nil {
 		return err
 	}
-	connectionOf(ctx).streaming()
+	rpc.ConnectionOf(ctx).Streaming()
 	for {
 		status, changed := h.status()
 		if !h.services[req.GetService()] {
 			status = health.HealthCheckResponse_SERVICE_UNKNOWN
 		}
-		err := connectionOf(ctx).send(func() error { return stream.Send(&health.HealthCheckResponse{Status: status}) })
+		err := rpc.ConnectionOf(ctx).Send(func() error { return stream.Send(&health.HealthCheckResponse{Status: status}) })
 		if err != nil {
 			return err
 		}

@@ -26,6 +26,7 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -86,7 +87,7 @@ func newOutsiders(t *testing.T) *outsiders {
 		t.Fatal(err)
 	}
 	t.Cleanup(tokens.Close)
-	o.world = start(t, func(c *gateway.Config) { c.Verifier, c.Operators, c.KeyPepper = tokens, tokens, gateway.Secret(pepper) })
+	o.world = start(t, func(c *gateway.Config) { c.Verifier, c.Operators, c.KeyPepper = tokens, tokens, caller.Secret(pepper) })
 	o.grains.answer(knowledgeBaseReply("handbook", 1))
 	o.grains.access = func(_ string, q *nodev1.GetAccess) (proto.Message, error) {
 		a := &nodev1.Access{}

@@ -13,53 +13,28 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"github.com/google/uuid"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/inprocess"
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
-	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// call is what is known of the RPC being served. One goroutine at a time uses it.
-type call struct {
-	requestID string
-	principal Principal // of the tenants' API
-	operator  Operator  // of the operators' API
-	remote    string    // address of the client
-	revision  int64     // of the knowledge base, from the last reply of its grain
-	bypass    string    // how the call bypassed access rules, for the audit log; see noteBypass
-
-	asUser *v1.EndUser // applies to operations that have no as_user of their own
-
-	failedTargets map[string]*kb.Error // of a search in several knowledge bases, by name; for the audit log
-
-	authFailure string // why the credential was rejected; for the log, never for the caller
-}
-
-type callKey struct{}
-
-// callOf returns the call of ctx; an empty one when there is none.
-func callOf(ctx context.Context) *call {
-	if c, ok := ctx.Value(callKey{}).(*call); ok {
-		return c
-	}
-	return &call{}
-}
-
 const headerRequestID = "X-Request-Id"
 
-// requestID gives every call an id: the client's when it is sane, a new one
+// RequestID gives every call an id: the client's when it is sane, a new one
 // otherwise. It is echoed, logged and travels to the grains.
 func requestID(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
-		c := &call{}
+		c := &caller.Call{}
 		if info, ok := connect.CallInfoForServerContext(ctx); ok {
-			c.requestID = idOf(info.RequestHeader().Values(headerRequestID))
-			if protocol, address, _, ok := inside.Caller(ctx); ok {
+			c.RequestID = idOf(info.RequestHeader().Values(headerRequestID))
+			if protocol, address, _, ok := inprocess.Caller(ctx); ok {
 				info.Protocol, info.PeerAddr = protocol, address
 			}
-			info.ResponseHeader().Set(headerRequestID, c.requestID)
+			info.ResponseHeader().Set(headerRequestID, c.RequestID)
 		}
-		return next(context.WithValue(ctx, callKey{}, c), spec, stream)
+		return next(caller.WithCall(ctx, c), spec, stream)
 	}
 }
 
@@ -107,26 +82,26 @@ func (g *Gateway) accessLog(next connect.ServerFunc) connect.ServerFunc {
 		if !strings.HasPrefix(spec.Procedure, "/granary.") && level == slog.LevelInfo {
 			level = slog.LevelDebug // probes and reflection
 		}
-		c := callOf(ctx)
+		c := caller.FromContext(ctx)
 		g.observe(ctx, spec, c, code, err, took)
 		if !g.log.Enabled(ctx, level) {
 			return err
 		}
 		attrs := []slog.Attr{
 			slog.String("method", strings.TrimPrefix(spec.Procedure, "/")), slog.String("code", code),
-			slog.Duration("duration", took), slog.String("request_id", c.requestID),
+			slog.Duration("duration", took), slog.String("request_id", c.RequestID),
 		}
-		if c.principal.Tenant != "" {
-			attrs = append(attrs, slog.String("tenant", c.principal.Tenant), slog.String("subject", c.principal.Subject))
+		if c.Principal.Tenant != "" {
+			attrs = append(attrs, slog.String("tenant", c.Principal.Tenant), slog.String("subject", c.Principal.Subject))
 		}
-		if c.authFailure != "" {
-			attrs = append(attrs, slog.String("auth_failure", c.authFailure))
+		if c.AuthFailure != "" {
+			attrs = append(attrs, slog.String("auth_failure", c.AuthFailure))
 		}
-		if c.operator.Subject != "" {
-			attrs = append(attrs, slog.String("operator", c.operator.Subject))
+		if c.Operator.Subject != "" {
+			attrs = append(attrs, slog.String("operator", c.Operator.Subject))
 		}
-		if c.principal.Workspace != "" {
-			attrs = append(attrs, slog.String("workspace", c.principal.Workspace))
+		if c.Principal.Workspace != "" {
+			attrs = append(attrs, slog.String("workspace", c.Principal.Workspace))
 		}
 		if info, ok := connect.CallInfoForServerContext(ctx); ok {
 			attrs = append(attrs, slog.String("protocol", info.Protocol))
@@ -164,12 +139,12 @@ func (g *Gateway) deadline(next connect.ServerFunc) connect.ServerFunc {
 		var limit time.Duration
 		switch spec.StreamType {
 		case connect.StreamTypeUnary:
-			limit = maxUnaryTime
+			limit = rpc.MaxUnaryTime
 			if _, ok := ctx.Deadline(); !ok {
-				limit = defaultUnaryTime
+				limit = rpc.DefaultUnaryTime
 			}
 		case connect.StreamTypeClient:
-			limit = maxUploadTime
+			limit = rpc.MaxUploadTime
 			switch spec.Procedure {
 			case granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure, granaryv1connect.ArchiveServiceImportTenantProcedure,
 				granaryv1connect.BackupServiceRestoreBackupProcedure:
@@ -198,7 +173,7 @@ func neverCached(next connect.ServerFunc) connect.ServerFunc {
 // unknownMethod answers for methods this version does not have.
 func (g *Gateway) unknownMethod(ctx context.Context, spec connect.Spec, _ connect.ServerStream) error {
 	return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Unknown method %s.%s",
-		strings.ToValidUTF8(strings.TrimPrefix(spec.Procedure, "/"), "?"), g.plain.Suggest(requestOf(ctx), spec.Procedure))
+		strings.ToValidUTF8(strings.TrimPrefix(spec.Procedure, "/"), "?"), g.mux.Suggest(requestOf(ctx), spec.Procedure))
 }
 
 // requestOf is what is known of the HTTP request that a call came with, for links to this server.
@@ -215,3 +190,16 @@ func requestOf(ctx context.Context) *http.Request {
 	}
 	return r
 }
+
+// boundConnections gives every request read and write deadlines, so that a
+// client that stalls costs a bounded time. Handlers of streams move them on.
+func (g *Gateway) boundConnections(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		g.inFlight.Add(1)
+		defer g.inFlight.Add(-1)
+		next.ServeHTTP(w, rpc.WithConnection(w, r, g.idle))
+	})
+}
+
+// maxImportTime is how long an import may take.
+const maxImportTime = 6 * time.Hour

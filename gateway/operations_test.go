@@ -18,6 +18,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/report"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -32,19 +33,19 @@ type scripted struct {
 	asked []string
 	fail  error
 
-	nodes       []gateway.ClusterNode
-	view        gateway.ClusterView
-	placement   gateway.ClusterPlacement
-	activations gateway.ClusterActivations
-	health      gateway.ClusterHealth
-	advice      []gateway.ClusterAdvice
-	scaling     gateway.ScalingPlan
-	sizes       []gateway.ScalingSize
-	moves       []gateway.ClusterMove
-	letters     []gateway.ClusterDeadLetter
+	nodes       []operator.ClusterNode
+	view        operator.ClusterView
+	placement   operator.ClusterPlacement
+	activations operator.ClusterActivations
+	health      operator.ClusterHealth
+	advice      []operator.ClusterAdvice
+	scaling     operator.ScalingPlan
+	sizes       []operator.ScalingSize
+	moves       []operator.ClusterMove
+	letters     []operator.ClusterDeadLetter
 	next        string
-	dropped     gateway.CacheDrop
-	upgrade     gateway.ClusterUpgrade
+	dropped     operator.CacheDrop
+	upgrade     operator.ClusterUpgrade
 }
 
 func (s *scripted) note(format string, args ...any) error {
@@ -67,11 +68,11 @@ func (s *scripted) last() string {
 	return ""
 }
 
-func (s *scripted) Nodes(context.Context) ([]gateway.ClusterNode, error) {
+func (s *scripted) Nodes(context.Context) ([]operator.ClusterNode, error) {
 	return s.nodes, s.note("nodes")
 }
 
-func (s *scripted) FinishUpgrade(_ context.Context, dryRun bool) (gateway.ClusterUpgrade, error) {
+func (s *scripted) FinishUpgrade(_ context.Context, dryRun bool) (operator.ClusterUpgrade, error) {
 	return s.upgrade, s.note("upgrade %v", dryRun)
 }
 
@@ -79,27 +80,27 @@ func (s *scripted) Resume(context.Context) (bool, error) { return true, s.note("
 
 func (s *scripted) AcknowledgeRewind(context.Context) (int64, error) { return 2, s.note("acknowledge") }
 
-func (s *scripted) View(context.Context) (gateway.ClusterView, error) {
+func (s *scripted) View(context.Context) (operator.ClusterView, error) {
 	return s.view, s.note("view")
 }
 
-func (s *scripted) Placement(_ context.Context, tenant, kb string) (gateway.ClusterPlacement, error) {
+func (s *scripted) Placement(_ context.Context, tenant, kb string) (operator.ClusterPlacement, error) {
 	return s.placement, s.note("placement %q %q", tenant, kb)
 }
 
-func (s *scripted) Activations(_ context.Context, q gateway.ActivationQuery) (gateway.ClusterActivations, error) {
+func (s *scripted) Activations(_ context.Context, q operator.ActivationQuery) (operator.ClusterActivations, error) {
 	return s.activations, s.note("activations %q %q %q %d", q.Node, q.Tenant, q.After, q.Limit)
 }
 
-func (s *scripted) Health(context.Context) (gateway.ClusterHealth, error) {
+func (s *scripted) Health(context.Context) (operator.ClusterHealth, error) {
 	return s.health, s.note("health")
 }
 
-func (s *scripted) Map(context.Context, string) (gateway.ClusterMap, error) {
-	return gateway.ClusterMap{Health: s.health}, s.note("map")
+func (s *scripted) Map(context.Context, string) (operator.ClusterMap, error) {
+	return operator.ClusterMap{Health: s.health}, s.note("map")
 }
 
-func (s *scripted) Advice(context.Context) ([]gateway.ClusterAdvice, []string, error) {
+func (s *scripted) Advice(context.Context) ([]operator.ClusterAdvice, []string, error) {
 	return s.advice, []string{"n2"}, s.note("advice")
 }
 
@@ -109,7 +110,7 @@ func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.
 	return []report.Figures{day}, day, s.note("report %q %d", tenant, days)
 }
 
-func (s *scripted) ScalingPlan(_ context.Context, sizes []gateway.ScalingSize) (gateway.ScalingPlan, error) {
+func (s *scripted) ScalingPlan(_ context.Context, sizes []operator.ScalingSize) (operator.ScalingPlan, error) {
 	s.sizes = sizes
 	return s.scaling, s.note("scaling %d", len(sizes))
 }
@@ -120,11 +121,11 @@ func (s *scripted) Relocate(_ context.Context, tenant, node string) error {
 	return s.note("relocate %q %q", tenant, node)
 }
 
-func (s *scripted) Rebalance(_ context.Context, dryRun bool) ([]gateway.ClusterMove, error) {
+func (s *scripted) Rebalance(_ context.Context, dryRun bool) ([]operator.ClusterMove, error) {
 	return s.moves, s.note("rebalance %v", dryRun)
 }
 
-func (s *scripted) DeadLetters(_ context.Context, after string, limit int) ([]gateway.ClusterDeadLetter, string, error) {
+func (s *scripted) DeadLetters(_ context.Context, after string, limit int) ([]operator.ClusterDeadLetter, string, error) {
 	return s.letters, s.next, s.note("dead letters %q %d", after, limit)
 }
 
@@ -132,7 +133,7 @@ func (s *scripted) DeadLetter(_ context.Context, tenant, kb, document string) er
 	return s.note("dead letter %q %q %q", tenant, kb, document)
 }
 
-func (s *scripted) Drop(_ context.Context, p journal.CachePattern) (gateway.CacheDrop, error) {
+func (s *scripted) Drop(_ context.Context, p journal.CachePattern) (operator.CacheDrop, error) {
 	return s.dropped, s.note("drop %q %q %q", p.Kind, p.Tenant, p.KnowledgeBase)
 }
 
@@ -154,12 +155,12 @@ func same(t *testing.T, got, want proto.Message) {
 func TestNodesAreListedByNameInPages_A7(t *testing.T) {
 	_, s, c := startCluster(t)
 	started := time.Unix(1_800_000_000, 0).UTC()
-	s.nodes = []gateway.ClusterNode{
-		{Name: "n3", Boot: "c", State: gateway.NodeAbsent, GossipState: gateway.GossipSuspect},
-		{Name: "n1", Boot: "b", State: gateway.NodeDead, GossipState: gateway.GossipGone, Problems: []string{"its lease expired"}},
+	s.nodes = []operator.ClusterNode{
+		{Name: "n3", Boot: "c", State: operator.NodeAbsent, GossipState: operator.GossipSuspect},
+		{Name: "n1", Boot: "b", State: operator.NodeDead, GossipState: operator.GossipGone, Problems: []string{"its lease expired"}},
 		{
 			Name: "n1", Boot: "a", API: "h:1", Actors: "h:2", Gossip: "h:3", Zone: "z", Roles: []string{"gateway", "host"},
-			State: gateway.NodeLive, GossipState: gateway.GossipAlive, Version: "v1", Load: 0.5, Partitions: 7, Activations: 8,
+			State: operator.NodeLive, GossipState: operator.GossipAlive, Version: "v1", Load: 0.5, Partitions: 7, Activations: 8,
 			PendingHandover: 9, LeaseAge: 250 * time.Millisecond, Started: started, Self: true,
 		},
 	}
@@ -193,13 +194,13 @@ func TestNodesAreListedByNameInPages_A7(t *testing.T) {
 func TestTheViewIsShownWhole_A7(t *testing.T) {
 	_, s, c := startCluster(t)
 	at := time.Unix(1_800_000_000, 0).UTC()
-	s.view = gateway.ClusterView{
+	s.view = operator.ClusterView{
 		Version: 12, Round: 3, Rounds: 10, Fingerprint: "f", CommittedAt: at,
-		Members: []gateway.ClusterMember{
-			{Name: "n1", Boot: "a", Actors: "h:2", Zone: "z", State: gateway.NodeDraining},
-			{Name: "n2", Boot: "b", State: gateway.NodeJoining}, {Name: "n3", Boot: "c", State: gateway.NodeLeft},
+		Members: []operator.ClusterMember{
+			{Name: "n1", Boot: "a", Actors: "h:2", Zone: "z", State: operator.NodeDraining},
+			{Name: "n2", Boot: "b", State: operator.NodeJoining}, {Name: "n3", Boot: "c", State: operator.NodeLeft},
 		},
-		Overrides: []gateway.ClusterOverride{{Tenant: "acme", Node: "n2"}},
+		Overrides: []operator.ClusterOverride{{Tenant: "acme", Node: "n2"}},
 	}
 	got, err := c.GetView(t.Context(), &v1.GetViewRequest{})
 	if err != nil {
@@ -218,7 +219,7 @@ func TestTheViewIsShownWhole_A7(t *testing.T) {
 func TestPlacementTakesNamesAndIDs_A7(t *testing.T) {
 	_, s, c := startCluster(t)
 	at := time.Unix(1_800_000_000, 0).UTC()
-	s.placement = gateway.ClusterPlacement{
+	s.placement = operator.ClusterPlacement{
 		Partition: 17, Partitions: 1021, Node: "n2", TableNode: "n1", Overridden: true, Active: proto.Bool(false),
 		View: 12, Since: 9, SinceTime: at, Holder: "n2#b", Epoch: 4,
 	}
@@ -235,7 +236,7 @@ func TestPlacementTakesNamesAndIDs_A7(t *testing.T) {
 			ViewVersion: 12, SinceVersion: 9, SinceTime: timestamppb.New(at), Holder: "n2#b", Epoch: 4,
 		})
 	}
-	s.placement = gateway.ClusterPlacement{Node: "n1", TableNode: "n1"}
+	s.placement = operator.ClusterPlacement{Node: "n1", TableNode: "n1"}
 	got, err := c.GetPlacement(t.Context(), &v1.GetPlacementRequest{Tenant: "acme"})
 	if err != nil || s.last() != `placement "acme" ""` {
 		t.Fatalf("asked %s, %v", s.last(), err)
@@ -246,8 +247,8 @@ func TestPlacementTakesNamesAndIDs_A7(t *testing.T) {
 func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 	_, s, c := startCluster(t)
 	at := time.Unix(1_800_000_000, 0).UTC()
-	s.activations = gateway.ClusterActivations{
-		Items: []gateway.ClusterActivation{{
+	s.activations = operator.ClusterActivations{
+		Items: []operator.ClusterActivation{{
 			Node: "n1", Kind: "kb", Tenant: "acme", ID: "handbook", Since: at, Idle: time.Second, Queued: 1, Pending: 2, Served: 3, Stopping: true,
 		}},
 		Next: "n1/kb/acme/handbook", Unreachable: []string{"n2"},
@@ -289,14 +290,14 @@ func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 
 func TestHealthIsItsWorstProblem_A7(t *testing.T) {
 	_, s, c := startCluster(t)
-	sick := gateway.HealthProblem{Reason: gateway.HealthSick, Message: "disk full", State: gateway.HealthDegraded, Node: "n1", Count: 3}
-	down := gateway.HealthProblem{Reason: gateway.HealthStoreUnavailable, Message: "the store does not answer", State: gateway.HealthUnavailable}
-	for want, problems := range map[v1.HealthState][]gateway.HealthProblem{
+	sick := operator.HealthProblem{Reason: operator.HealthSick, Message: "disk full", State: operator.HealthDegraded, Node: "n1", Count: 3}
+	down := operator.HealthProblem{Reason: operator.HealthStoreUnavailable, Message: "the store does not answer", State: operator.HealthUnavailable}
+	for want, problems := range map[v1.HealthState][]operator.HealthProblem{
 		v1.HealthState_HEALTH_STATE_OK: nil, v1.HealthState_HEALTH_STATE_DEGRADED: {sick, sick},
 		v1.HealthState_HEALTH_STATE_UNAVAILABLE: {sick, down, sick},
 	} {
-		open := gateway.ClusterBreaker{Node: "n1", Service: "database", Operation: "bulk", HalfOpen: len(problems) > 0, Since: time.Unix(1, 0), Again: time.Unix(2, 0), Failure: "timeout", Failed: time.Unix(3, 0)}
-		s.health = gateway.ClusterHealth{Problems: problems, Breakers: []gateway.ClusterBreaker{open}, View: 5, Active: 3}
+		open := operator.ClusterBreaker{Node: "n1", Service: "database", Operation: "bulk", HalfOpen: len(problems) > 0, Since: time.Unix(1, 0), RetryAt: time.Unix(2, 0), Failure: "timeout", Failed: time.Unix(3, 0)}
+		s.health = operator.ClusterHealth{Problems: problems, Breakers: []operator.ClusterBreaker{open}, View: 5, Active: 3}
 		got, err := c.GetClusterHealth(t.Context(), &v1.GetClusterHealthRequest{})
 		h := got.GetHealth()
 		if err != nil || h.GetState() != want || len(h.GetProblems()) != len(problems) || h.GetViewVersion() != 5 || h.GetActiveMembers() != 3 {
@@ -318,7 +319,7 @@ func TestHealthIsItsWorstProblem_A7(t *testing.T) {
 
 func TestAnUpgradeIsToldAndFinished_H3(t *testing.T) {
 	_, s, c := startCluster(t)
-	s.upgrade = gateway.ClusterUpgrade{Older: []string{"n2"}, Ends: time.Unix(7, 0)}
+	s.upgrade = operator.ClusterUpgrade{Older: []string{"n2"}, Ends: time.Unix(7, 0)}
 	for _, dryRun := range []bool{true, false} {
 		got, err := c.FinishUpgrade(t.Context(), &v1.FinishUpgradeRequest{DryRun: dryRun})
 		if err != nil || s.last() != fmt.Sprintf("upgrade %v", dryRun) {
@@ -344,7 +345,7 @@ func TestF2_UsageReachesOperators(t *testing.T) {
 
 func TestAdviceReachesOperators_D3(t *testing.T) {
 	_, s, c := startCluster(t)
-	s.advice = []gateway.ClusterAdvice{{Reason: gateway.AdvicePoolWaits, Subject: "nodes/n1", Figure: "f", Message: "m", Command: "c"}}
+	s.advice = []operator.ClusterAdvice{{Reason: operator.AdvicePoolWaits, Subject: "nodes/n1", Figure: "f", Message: "m", Command: "c"}}
 	got, err := c.GetAdvice(t.Context(), &v1.GetAdviceRequest{})
 	if err != nil {
 		t.Fatal(err)
@@ -355,8 +356,8 @@ func TestAdviceReachesOperators_D3(t *testing.T) {
 
 func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 	w, s, c := startCluster(t)
-	s.moves = []gateway.ClusterMove{
-		{Tenant: "acme", From: "n1", To: "n2", Reason: gateway.MoveOverloaded, ToScore: &gateway.PlacementScore{Total: 0.9, Locality: 0.8, Headroom: 1, Nearness: 0.9}},
+	s.moves = []operator.ClusterMove{
+		{Tenant: "acme", From: "n1", To: "n2", Reason: operator.MoveOverloaded, ToScore: &operator.PlacementScore{Total: 0.9, Locality: 0.8, Headroom: 1, Nearness: 0.9}},
 	}
 	call := map[string]func() error{
 		`drain "n1"`: func() error {
@@ -377,14 +378,14 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 			return err
 		},
 		`drop "answers" "acme" "hand*"`: func() error {
-			s.dropped = gateway.CacheDrop{Nodes: []string{"n1"}, Unreachable: []string{"n2"}, Values: 7, Shared: true, SharedAway: true}
+			s.dropped = operator.CacheDrop{Nodes: []string{"n1"}, Unreachable: []string{"n2"}, Values: 7, Shared: true, SharedUnavailable: true}
 			got, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "answers/hand*", Tenant: "tenants/acme"})
 			same(t, got, &v1.InvalidateCacheResponse{Nodes: []string{"nodes/n1"}, UnreachableNodes: []string{"nodes/n2"}, ValueCount: 7,
 				SharedCache: v1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE})
 			return err
 		},
 		`drop "" "" ""`: func() error {
-			s.dropped = gateway.CacheDrop{Shared: true}
+			s.dropped = operator.CacheDrop{Shared: true}
 			got, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "*"})
 			same(t, got, &v1.InvalidateCacheResponse{SharedCache: v1.SharedCacheState_SHARED_CACHE_STATE_DROPPED})
 			return err
@@ -430,7 +431,7 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 func TestDeadLettersAreListedInPages_A7(t *testing.T) {
 	_, s, c := startCluster(t)
 	at := time.Unix(1_800_000_000, 0).UTC()
-	s.letters = []gateway.ClusterDeadLetter{
+	s.letters = []operator.ClusterDeadLetter{
 		{Tenant: "acme", KnowledgeBase: "handbook", Document: "d1", DisplayName: "a.pdf", Reason: "QUARANTINED", Since: at},
 	}
 	s.next = "acme\x00kb\x00handbook\x00d1"

@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -61,7 +62,7 @@ func TestOnlyOperatorsReachTheClusterAPI_B1_A7(t *testing.T) {
 	sign := func(audience string, age time.Duration) string {
 		now := time.Now().Add(-age)
 		text, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{
-			"iss": auth.Issuer, "aud": audience, "sub": "olga", "roles": []string{gateway.RoleOperator},
+			"iss": auth.Issuer, "aud": audience, "sub": "olga", "roles": []string{caller.RoleOperator},
 			"nbf": now.Unix(), "exp": now.Add(time.Hour).Unix(),
 		}).SignedString(key)
 		if err != nil {
@@ -153,31 +154,31 @@ func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
 	}
 }
 
-type operatorsFunc func() (gateway.Operator, error)
+type operatorsFunc func() (caller.Operator, error)
 
-func (f operatorsFunc) VerifyOperator(context.Context, string) (gateway.Operator, error) { return f() }
+func (f operatorsFunc) VerifyOperator(context.Context, string) (caller.Operator, error) { return f() }
 
 func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
 	s := &scripted{}
-	var o gateway.Operator
+	var o caller.Operator
 	var fail error
 	w := start(t, func(c *gateway.Config) {
-		c.Cluster, c.Operators = s, operatorsFunc(func() (gateway.Operator, error) { return o, fail })
+		c.Cluster, c.Operators = s, operatorsFunc(func() (caller.Operator, error) { return o, fail })
 	})
-	operator := []string{gateway.RoleOperator}
+	operator := []string{caller.RoleOperator}
 	for name, c := range map[string]struct {
-		operator gateway.Operator
+		operator caller.Operator
 		fail     error
 		status   int
 	}{
-		"nobody":       {gateway.Operator{Roles: operator}, nil, 401},
-		"odd subject":  {gateway.Operator{Subject: "o\x00", Roles: operator}, nil, 401},
-		"no role":      {gateway.Operator{Subject: "olga"}, nil, 403},
-		"other roles":  {gateway.Operator{Subject: "olga", Roles: []string{"admin", "root", ""}}, nil, 403},
-		"expired":      {gateway.Operator{Subject: "olga", Roles: operator, Expires: time.Now().Add(-time.Second)}, nil, 401},
-		"failed":       {gateway.Operator{Subject: "olga", Roles: operator}, errors.New("no"), 401},
-		"keys are off": {gateway.Operator{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "no keys"), 503},
-		"good":         {gateway.Operator{Subject: "olga", Roles: operator}, nil, 200},
+		"nobody":       {caller.Operator{Roles: operator}, nil, 401},
+		"odd subject":  {caller.Operator{Subject: "o\x00", Roles: operator}, nil, 401},
+		"no role":      {caller.Operator{Subject: "olga"}, nil, 403},
+		"other roles":  {caller.Operator{Subject: "olga", Roles: []string{"admin", "root", ""}}, nil, 403},
+		"expired":      {caller.Operator{Subject: "olga", Roles: operator, Expires: time.Now().Add(-time.Second)}, nil, 401},
+		"failed":       {caller.Operator{Subject: "olga", Roles: operator}, errors.New("no"), 401},
+		"keys are off": {caller.Operator{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "no keys"), 503},
+		"good":         {caller.Operator{Subject: "olga", Roles: operator}, nil, 200},
 	} {
 		o, fail = c.operator, c.fail
 		if res, out := w.post("x", clusterService+"DrainNode", `{"name":"n1"}`); res.StatusCode != c.status {

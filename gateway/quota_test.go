@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/tenant"
@@ -40,7 +41,7 @@ type account struct {
 	ended  atomic.Bool
 }
 
-func (m *meter) Account(tenant string, k tenant.Meter) gateway.Account {
+func (m *meter) Account(tenant string, k tenant.Meter) caller.Account {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.opened = append(m.opened, &account{meter: m, tenant: tenant, kind: k})

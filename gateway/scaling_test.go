@@ -8,16 +8,16 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestScalingPlanReachesOperators_G1(t *testing.T) {
 	_, s, c := startCluster(t)
-	s.scaling = gateway.ScalingPlan{Unreachable: []string{"n2"}, Decisions: []gateway.ScalingDecision{
-		{Group: gateway.ScalingAPI, Instances: 4, Ready: 3, Target: 8, SharedWith: gateway.ScalingProcessing, Load: 2.5, Expected: 3, Calendar: true, Latency: time.Second, Queue: 7,
-			Reasons: []gateway.ScalingReason{{Code: "CPU_HIGH", Message: "m"}}},
-		{Group: gateway.ScalingVectorSearch}}}
+	s.scaling = operator.ScalingPlan{Unreachable: []string{"n2"}, Decisions: []operator.ScalingDecision{
+		{Group: operator.ScalingAPI, Instances: 4, Ready: 3, Target: 8, SharedWith: operator.ScalingProcessing, Load: 2.5, Expected: 3, Calendar: true, Latency: time.Second, Queue: 7,
+			Reasons: []operator.ScalingReason{{Code: "CPU_HIGH", Message: "m"}}},
+		{Group: operator.ScalingVectorSearch}}}
 	api, search := v1.ScalingGroup_SCALING_GROUP_API, v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH
 	got, err := c.GetScalingPlan(t.Context(), &v1.GetScalingPlanRequest{Sizes: []*v1.ScalingSize{
 		{Group: api, Instances: 4, MinInstances: 2, MaxInstances: 9, UnchangedFor: durationpb.New(time.Minute)}, {Group: search}}})

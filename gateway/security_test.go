@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -228,20 +229,20 @@ func TestTheTenantIsTheCredentials_B1(t *testing.T) {
 	}
 }
 
-type verifierFunc func(context.Context, string) (gateway.Principal, error)
+type verifierFunc func(context.Context, string) (caller.Principal, error)
 
-func (f verifierFunc) Verify(ctx context.Context, t string) (gateway.Principal, error) {
+func (f verifierFunc) Verify(ctx context.Context, t string) (caller.Principal, error) {
 	return f(ctx, t)
 }
 
 func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
-	var p gateway.Principal
+	var p caller.Principal
 	var fail error
 	w := start(t, func(c *gateway.Config) {
-		c.Verifier = verifierFunc(func(context.Context, string) (gateway.Principal, error) { return p, fail })
+		c.Verifier = verifierFunc(func(context.Context, string) (caller.Principal, error) { return p, fail })
 	})
 	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	for _, p = range []gateway.Principal{
+	for _, p = range []caller.Principal{
 		{}, {Tenant: "acme"}, {Subject: "ada"}, {Tenant: "../acme", Subject: "ada"}, {Tenant: "ACME", Subject: "ada"},
 		{Tenant: "acme\n", Subject: "ada"}, {Tenant: "acme", Subject: "a\x00b"},
 	} {
@@ -254,7 +255,7 @@ func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
 	if res, _ := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 503 || res.Header.Get("Retry-After") != "2" {
 		t.Errorf("keys not available: %d %v", res.StatusCode, res.Header)
 	}
-	p, fail = gateway.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(-time.Second)}, nil
+	p, fail = caller.Principal{Tenant: "acme", Subject: "ada", Roles: []string{"viewer"}, Expires: time.Now().Add(-time.Second)}, nil
 	w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() })
 	if res, body := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 401 {
 		t.Errorf("expired: %d %s", res.StatusCode, body)

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"granary.dev/granary/gateway/plain"
+	"granary.dev/granary/gateway/httpcompat"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -41,7 +41,7 @@ func (g *Gateway) newServer() *http.Server {
 		IdleTimeout:       idleTime,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelDebug),
-		ConnContext:       plain.ConnContext,
+		ConnContext:       httpcompat.ConnContext,
 		ConnState:         g.countConnection,
 	}
 }
@@ -64,7 +64,7 @@ func (g *Gateway) Serve(ctx context.Context, listener net.Listener) error {
 		_ = g.Shutdown(context.WithoutCancel(ctx))
 	})
 	defer stop()
-	err := g.server.Serve(plain.Listener(listener))
+	err := g.server.Serve(httpcompat.Listener(listener))
 	if errors.Is(err, http.ErrServerClosed) {
 		<-g.stopped
 		return nil
@@ -100,7 +100,7 @@ func (g *Gateway) stop(ctx context.Context) error {
 	defer cancel()
 	err := g.server.Shutdown(ctx)
 	g.EndCalls()
-	g.background.Wait()
+	g.auth.Wait()
 	if err == nil {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 func defaultGrace(c *gateway.Config) { c.Grace = 0 }
@@ -114,7 +115,7 @@ func TestShutdownEndsWithACallThatHearsNothing_H3(t *testing.T) {
 
 func TestShutdownBeforeServe(t *testing.T) {
 	w := start(t, defaultGrace)
-	g, err := gateway.New(gateway.Config{Grains: w.grains, Blobs: w.blobs, Verifier: w.auth, UploadKey: gateway.Secret(strings.Repeat("k", 32))})
+	g, err := gateway.New(gateway.Config{Grains: w.grains, Blobs: w.blobs, Verifier: w.auth, UploadKey: caller.Secret(strings.Repeat("k", 32))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func TestShutdownBeforeServe(t *testing.T) {
 func TestServeEndsWithItsContext(t *testing.T) {
 	w := start(t, defaultGrace)
 	g, err := gateway.New(gateway.Config{
-		Grains: w.grains, Blobs: w.blobs, Verifier: w.auth, UploadKey: gateway.Secret(strings.Repeat("k", 32)), Grace: time.Millisecond,
+		Grains: w.grains, Blobs: w.blobs, Verifier: w.auth, UploadKey: caller.Secret(strings.Repeat("k", 32)), Grace: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -38,7 +39,7 @@ func (g *Gateway) traced(next connect.ServerFunc) connect.ServerFunc {
 			if ok {
 				span.SetString("rpc.system", info.Protocol)
 			}
-			describe(span, spec, callOf(ctx), err)
+			describe(span, spec, caller.FromContext(ctx), err)
 		}
 		return err
 	}
@@ -53,14 +54,14 @@ func methodOf(spec connect.Spec) string {
 }
 
 // describe ends the span of a call with what its line in the log has, too.
-func describe(span tracing.Span, spec connect.Spec, c *call, err error) {
+func describe(span tracing.Span, spec connect.Spec, c *caller.Call, err error) {
 	if service, method, ok := strings.Cut(methodOf(spec), "/"); ok {
 		span.SetString("rpc.service", service)
 		span.SetString("rpc.method", method)
 	}
-	span.SetString("request.id", c.requestID)
-	span.SetString("tenant.id", c.principal.Tenant)
-	span.SetString("user.id", c.principal.Subject+c.operator.Subject) // one of them is empty
+	span.SetString("request.id", c.RequestID)
+	span.SetString("tenant.id", c.Principal.Tenant)
+	span.SetString("user.id", c.Principal.Subject+c.Operator.Subject) // one of them is empty
 	code, reason, failure := codeText(err), reasonText(err), ""
 	switch code {
 	case "internal", "unavailable", "unknown", "data_loss", "deadline_exceeded":

@@ -14,6 +14,7 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/tracing"
 )
@@ -40,7 +41,7 @@ func tracedDoor(t testing.TB, g *grains, share float64) (call func(headers ...st
 	if err != nil {
 		t.Fatal(err)
 	}
-	door, err := gateway.New(gateway.Config{Grains: g, Blobs: newBlobs(), Verifier: authority, UploadKey: gateway.Secret(strings.Repeat("k", 32)), Tracer: tracer})
+	door, err := gateway.New(gateway.Config{Grains: g, Blobs: newBlobs(), Verifier: authority, UploadKey: caller.Secret(strings.Repeat("k", 32)), Tracer: tracer})
 	if err != nil {
 		t.Fatal(err)
 	}

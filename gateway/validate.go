@@ -19,12 +19,12 @@ import (
 
 // strictCodecs are binary and JSON. Unknown JSON fields are refused: a
 // misspelt field that is silently dropped is worse than an error.
-func strictCodecs(a *again) []connect.Codec {
+func strictCodecs(a *responseCache) []connect.Codec {
 	json := connectproto.NewJSONCodec()
 	json.UnmarshalOptions.DiscardUnknown = false
 	return []connect.Codec{
-		againCodec{boundedCodec{connectproto.NewBinaryCodec()}, a},
-		againCodec{boundedCodec{&exactJSONCodec{StableCodec: json}}, a},
+		cachingCodec{boundedCodec{connectproto.NewBinaryCodec()}, a},
+		cachingCodec{boundedCodec{&exactJSONCodec{StableCodec: json}}, a},
 	}
 }
 
@@ -111,7 +111,7 @@ func (g *Gateway) example(ctx context.Context) string {
 	if !ok || info.Codec != "json" {
 		return ""
 	}
-	return " Send a JSON object." + g.plain.Help(requestOf(ctx), info.Spec.Procedure)
+	return " Send a JSON object." + g.mux.Help(requestOf(ctx), info.Spec.Procedure)
 }
 
 // decodeText is the decoder's own description of the client's bytes, made fit to

@@ -22,8 +22,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 )
 
 // tenant is one customer of the cluster. Everything it writes carries its
@@ -46,7 +46,7 @@ func (c *cluster) tenants(t *testing.T, n int) []tenant {
 	out := make([]tenant, n)
 	for i := range out {
 		name := fmt.Sprintf("tenant-%d", i+1)
-		token, err := authority.Issue(auth.Grant{Tenant: name, Subject: "chaos", Roles: []string{gateway.RoleAdmin}})
+		token, err := authority.Issue(auth.Grant{Tenant: name, Subject: "chaos", Roles: []string{caller.RoleAdmin}})
 		if err != nil {
 			t.Fatal(err)
 		}

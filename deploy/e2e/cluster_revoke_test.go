@@ -22,8 +22,8 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -140,7 +140,7 @@ func (r *revocations) at(ctx context.Context, node int, token, method string, re
 func (r *revocations) key(ctx context.Context, t *testing.T, admin string, expires *timestamppb.Timestamp) (id, secret string) {
 	t.Helper()
 	made := &v1.CreateApiKeyResponse{}
-	if err := r.at(ctx, 0, admin, "AccessService/CreateApiKey", &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: gateway.RoleViewer}}, ExpireTime: expires}, made); err != nil {
+	if err := r.at(ctx, 0, admin, "AccessService/CreateApiKey", &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: caller.RoleViewer}}, ExpireTime: expires}, made); err != nil {
 		t.Fatal(err)
 	}
 	return made.GetApiKey().GetName(), made.GetSecret()
@@ -153,7 +153,7 @@ const keyLife = 4 * time.Second
 func (r *revocations) expiring(ctx context.Context, t *testing.T, tenant string, life time.Duration) *taking {
 	t.Helper()
 	end := time.Now().Add(life)
-	_, secret := r.key(ctx, t, r.token(t, tenant, "ada", gateway.RoleAdmin), timestamppb.New(end))
+	_, secret := r.key(ctx, t, r.token(t, tenant, "ada", caller.RoleAdmin), timestamppb.New(end))
 	return &taking{what: "a key expires", tenant: tenant, token: secret, why: "UNAUTHENTICATED", at: end}
 }
 
@@ -163,14 +163,14 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 	stays, stops, goes := fmt.Sprintf("stays-%d", round), fmt.Sprintf("stops-%d", round), fmt.Sprintf("goes-%d", round)
 	admins := make(map[string]string)
 	for _, name := range []string{stays, stops, goes} {
-		admins[name] = r.token(t, name, "ada", gateway.RoleAdmin)
+		admins[name] = r.token(t, name, "ada", caller.RoleAdmin)
 		if err := r.at(ctx, 0, admins[name], "KnowledgeBaseService/CreateKnowledgeBase", &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "box"}, &v1.CreateKnowledgeBaseResponse{}); err != nil {
 			t.Fatal(err)
 		}
 		r.moveTo(ctx, t, name, 1)
 	}
 	if err := r.at(ctx, 0, admins[stays], "AccessService/SetRoleBinding", &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{Subject: "bob",
-		Grant: &v1.AccessGrant{Role: gateway.RoleViewer}}}, &v1.SetRoleBindingResponse{}); err != nil {
+		Grant: &v1.AccessGrant{Role: caller.RoleViewer}}}, &v1.SetRoleBindingResponse{}); err != nil {
 		t.Fatal(err)
 	}
 	revoked, secret := r.key(ctx, t, admins[stays], nil)
@@ -213,7 +213,7 @@ func (r *revocations) moveTo(ctx context.Context, t *testing.T, tenant string, n
 		}
 		sleep(ctx, 200*time.Millisecond) // partitions are moving
 	}
-	token := r.token(t, tenant, "ada", gateway.RoleAdmin)
+	token := r.token(t, tenant, "ada", caller.RoleAdmin)
 	for elsewhere := 1; elsewhere > 0; sleep(ctx, 50*time.Millisecond) {
 		err := r.at(ctx, 0, token, "KnowledgeBaseService/GetKnowledgeBase", &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/box"}, &v1.GetKnowledgeBaseResponse{})
 		if err == nil {
@@ -319,7 +319,7 @@ func (r *revocations) takeAll(ctx context.Context, t *testing.T, taken []*taking
 
 // write keeps a knowledge base busy with events.
 func (r *revocations) write(ctx context.Context, tenant string, stop <-chan struct{}) {
-	token, err := r.authority.Issue(auth.Grant{Tenant: tenant, Subject: "ada", Roles: []string{gateway.RoleAdmin}})
+	token, err := r.authority.Issue(auth.Grant{Tenant: tenant, Subject: "ada", Roles: []string{caller.RoleAdmin}})
 	if err != nil {
 		return
 	}

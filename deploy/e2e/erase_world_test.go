@@ -20,8 +20,8 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -59,7 +59,7 @@ func tokens(t *testing.T, keyFile string, tenants ...string) (operator string, o
 	}
 	of = make(map[string]string)
 	for _, name := range tenants {
-		g, err := authority.Issue(auth.Grant{Tenant: name, Subject: "ada", Roles: []string{gateway.RoleAdmin}})
+		g, err := authority.Issue(auth.Grant{Tenant: name, Subject: "ada", Roles: []string{caller.RoleAdmin}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,8 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
 )
 
 func newKey(t testing.TB, tenant string) apikey.Key {
@@ -28,7 +29,7 @@ func TestAKeyIsReadAsItWasMadeAndFitsAHeader_B1(t *testing.T) {
 		if err != nil || got != k || got.Tenant != tenant || !got.Matches(k.MAC([]byte("p")), []byte("p")) {
 			t.Errorf("%s: %v", tenant, err)
 		}
-		if text, ok := gateway.BearerToken("Bearer " + k.Reveal()); !ok || text != k.Reveal() {
+		if text, ok := caller.BearerToken("Bearer " + k.Reveal()); !ok || text != k.Reveal() {
 			t.Errorf("%s does not fit a header", tenant)
 		}
 		if other := newKey(t, tenant); other.ID == k.ID || other.Matches(k.MAC([]byte("p")), []byte("p")) || k.Matches(k.MAC([]byte("p")), []byte("q")) {
@@ -103,7 +104,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(newKey(f, "acme").Reveal() + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		k, err := apikey.Parse(text)
-		if err == nil && (k.Reveal() != text || !strings.HasPrefix(text, apikey.Prefix+k.Tenant+"_"+k.ID+"_") || !gateway.ValidTenant(k.Tenant)) {
+		if err == nil && (k.Reveal() != text || !strings.HasPrefix(text, apikey.Prefix+k.Tenant+"_"+k.ID+"_") || !rpc.ValidTenant(k.Tenant)) {
 			t.Errorf("%q is read as %s %s", text, k.Tenant, k.ID)
 		}
 	})

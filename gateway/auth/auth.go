@@ -11,7 +11,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 // What every token of this package says and demands.
@@ -152,11 +152,11 @@ func newParser(audience string, now func() time.Time) *jwt.Parser {
 
 // Issue makes a token. Errors are [ErrGrant].
 func (a *Authority) Issue(g Grant) (Token, error) {
-	if !(gateway.Principal{Tenant: g.Tenant, Subject: g.Subject}).Valid() {
+	if !(caller.Principal{Tenant: g.Tenant, Subject: g.Subject}).Valid() {
 		return "", fmt.Errorf("%w: invalid tenant %q or subject %q", ErrGrant, g.Tenant, g.Subject)
 	}
 	for _, r := range g.Roles {
-		if r != gateway.RoleViewer && r != gateway.RoleEditor && r != gateway.RoleAdmin {
+		if r != caller.RoleViewer && r != caller.RoleEditor && r != caller.RoleAdmin {
 			return "", fmt.Errorf("%w: unknown role %q", ErrGrant, r)
 		}
 	}
@@ -187,10 +187,10 @@ func (a *Authority) sign(c claims, audience, subject string, life time.Duration)
 	return Token(signed), nil
 }
 
-// Verify implements [gateway.Verifier]. Every error is [ErrToken].
-func (a *Authority) Verify(_ context.Context, token string) (gateway.Principal, error) {
+// Verify implements [caller.Verifier]. Every error is [ErrToken].
+func (a *Authority) Verify(_ context.Context, token string) (caller.Principal, error) {
 	if len(token) > maxTokenBytes {
-		return gateway.Principal{}, errShape("too long")
+		return caller.Principal{}, errShape("too long")
 	}
 	now := a.now()
 	if p, ok := a.seen.get(token, now); ok {
@@ -204,21 +204,21 @@ func (a *Authority) Verify(_ context.Context, token string) (gateway.Principal, 
 }
 
 // check proves a token that is not remembered.
-func (a *Authority) check(token string) (gateway.Principal, error) {
+func (a *Authority) check(token string) (caller.Principal, error) {
 	if _, err := parse(token); err != nil {
-		return gateway.Principal{}, err
+		return caller.Principal{}, err
 	}
 	var c claims
 	if _, err := a.parser.ParseWithClaims(token, &c, a.keyFor); err != nil {
-		return gateway.Principal{}, refused(err)
+		return caller.Principal{}, refused(err)
 	}
-	p := gateway.Principal{
+	p := caller.Principal{
 		Tenant: c.Tenant, Subject: c.Subject, Roles: c.Roles, Workspace: c.Workspace, Groups: c.Groups,
 		Expires: c.ExpiresAt.Add(Leeway),
 	}
 	// What speaks to another API too is no tenant's, whoever signed it.
 	if len(c.Audience) != 1 || !p.Valid() {
-		return gateway.Principal{}, errShape("audience, tenant or subject")
+		return caller.Principal{}, errShape("audience, tenant or subject")
 	}
 	return p, nil
 }

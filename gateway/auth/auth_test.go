@@ -22,7 +22,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 var epoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -316,7 +316,7 @@ func TestKeyFile(t *testing.T) {
 func TestTheCacheIsBoundedAndForgets(t *testing.T) {
 	c := newCache(3, time.Minute)
 	for i := range 10 {
-		c.put(fmt.Sprint(i), entry{principal: gateway.Principal{Subject: fmt.Sprint(i)}}, epoch.Add(time.Hour), epoch)
+		c.put(fmt.Sprint(i), entry{principal: caller.Principal{Subject: fmt.Sprint(i)}}, epoch.Add(time.Hour), epoch)
 	}
 	if len(c.entries) != 3 || len(c.ring) != 3 {
 		t.Errorf("%d entries, ring of %d", len(c.entries), len(c.ring))
@@ -352,7 +352,7 @@ func FuzzAuthorizationHeader(f *testing.F) {
 	f.Add("bearer  x")
 	f.Add("Basic YTpi")
 	f.Fuzz(func(t *testing.T, header string) {
-		token, ok := gateway.BearerToken(header)
+		token, ok := caller.BearerToken(header)
 		if !ok {
 			return
 		}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 const (
@@ -32,7 +32,7 @@ type cached struct {
 // entry is what is remembered of a token. It is forgotten with the keys it was
 // checked by; without keys, those are this server's own.
 type entry struct {
-	principal  gateway.Principal
+	principal  caller.Principal
 	keys       *keySet
 	generation uint64
 }
@@ -53,7 +53,7 @@ func newCache(size int, life time.Duration) *cache {
 	}
 }
 
-func (c *cache) get(token string, now time.Time) (gateway.Principal, bool) {
+func (c *cache) get(token string, now time.Time) (caller.Principal, bool) {
 	key := sha256.Sum256([]byte(token))
 	c.mu.Lock()
 	e, ok := c.entries[key]

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -132,7 +133,7 @@ func (c *IssuerConfig) checkSource() error {
 
 func (c *IssuerConfig) checkMeaning() error {
 	for name, role := range c.Roles {
-		if ok := tenant.ValidRole(tenant.Role(role)); c.Operator && role != gateway.RoleOperator || !c.Operator && !ok {
+		if ok := tenant.ValidRole(tenant.Role(role)); c.Operator && role != caller.RoleOperator || !c.Operator && !ok {
 			return fmt.Errorf("roles: cannot map %q to %q", name, role)
 		}
 	}
@@ -143,16 +144,16 @@ func (c *IssuerConfig) checkMeaning() error {
 		return errors.New("tenant_names cannot be combined with tenant or operator")
 	}
 	for name, t := range c.TenantNames {
-		if !gateway.ValidTenant(t) {
+		if !rpc.ValidTenant(t) {
 			return fmt.Errorf("tenant_names: cannot map %q to %q, which is not a valid tenant id", name, t)
 		}
 	}
 	for _, t := range append(slices.Clone(c.Tenants), c.Tenant) {
-		if t != "" && !gateway.ValidTenant(t) || t == "" && slices.Contains(c.Tenants, "") {
+		if t != "" && !rpc.ValidTenant(t) || t == "" && slices.Contains(c.Tenants, "") {
 			return fmt.Errorf("%q is not a valid tenant id", t)
 		}
 	}
-	if p := c.SubjectPrefix; p != "" && (!(gateway.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
+	if p := c.SubjectPrefix; p != "" && (!(caller.Operator{Subject: p}).Valid() || strings.HasPrefix(p, "key:") || len(p) > 64) {
 		return fmt.Errorf("subject_prefix: %q is not a valid subject prefix", p)
 	}
 	return checkScopes(c.Scopes)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -206,7 +206,7 @@ func (i *issuer) roles(claims map[string]any) ([]string, error) {
 		if i.Roles != nil {
 			r = i.Roles[r]
 		}
-		valid := i.Operator && r == gateway.RoleOperator || !i.Operator && tenant.ValidRole(tenant.Role(r))
+		valid := i.Operator && r == caller.RoleOperator || !i.Operator && tenant.ValidRole(tenant.Role(r))
 		if valid && !slices.Contains(out, r) {
 			out = append(out, r)
 		}
@@ -215,56 +215,56 @@ func (i *issuer) roles(claims map[string]any) ([]string, error) {
 }
 
 // principal is whom a proven token speaks for.
-func (i *issuer) principal(c checked) (gateway.Principal, error) {
+func (i *issuer) principal(c checked) (caller.Principal, error) {
 	tenant, named, ok := text(c.claims, i.Claims.Tenant)
 	subject, _, ok2 := text(c.claims, i.Claims.Subject)
 	workspace, _, ok3 := text(c.claims, i.Claims.Workspace)
 	if !ok || !ok2 || !ok3 {
-		return gateway.Principal{}, errShape("tenant, subject or workspace")
+		return caller.Principal{}, errShape("tenant, subject or workspace")
 	}
 	if i.TenantNames != nil && named {
 		if tenant = i.TenantNames[tenant]; tenant == "" {
-			return gateway.Principal{}, errShape("not a tenant of the issuer")
+			return caller.Principal{}, errShape("not a tenant of the issuer")
 		}
 	}
 	switch {
 	case i.Tenant != "" && named && tenant != i.Tenant, i.Tenants != nil && !slices.Contains(i.Tenants, tenant):
-		return gateway.Principal{}, errShape("not a tenant of the issuer")
+		return caller.Principal{}, errShape("not a tenant of the issuer")
 	case i.Tenant != "":
 		tenant = i.Tenant
 	}
 	roles, err := i.roles(c.claims)
 	if err != nil {
-		return gateway.Principal{}, err
+		return caller.Principal{}, err
 	}
-	p := gateway.Principal{Tenant: tenant, Roles: roles, Workspace: workspace, Expires: c.expires.Add(*i.Leeway)}
+	p := caller.Principal{Tenant: tenant, Roles: roles, Workspace: workspace, Expires: c.expires.Add(*i.Leeway)}
 	if subject != "" {
 		p.Subject = i.SubjectPrefix + subject
 	}
 	p.Groups, p.GroupsIncomplete = i.groups(c.claims)
 	if !p.Valid() {
-		return gateway.Principal{}, errShape("tenant or subject")
+		return caller.Principal{}, errShape("tenant or subject")
 	}
 	return p, nil
 }
 
 // operator is the operator a proven token speaks for. What speaks for a tenant too
 // is no operator's, whoever signed it.
-func (i *issuer) operator(c checked) (gateway.Operator, error) {
+func (i *issuer) operator(c checked) (caller.Operator, error) {
 	if _, tenant := claim(c.claims, i.Claims.Tenant); tenant || len(c.audiences) != 1 {
-		return gateway.Operator{}, errShape("audience or tenant")
+		return caller.Operator{}, errShape("audience or tenant")
 	}
 	subject, _, ok := text(c.claims, i.Claims.Subject)
 	roles, err := i.roles(c.claims)
 	if err != nil || !ok || len(roles) == 0 {
-		return gateway.Operator{}, errShape("subject or roles")
+		return caller.Operator{}, errShape("subject or roles")
 	}
-	o := gateway.Operator{Roles: roles, Expires: c.expires.Add(*i.Leeway)}
+	o := caller.Operator{Roles: roles, Expires: c.expires.Add(*i.Leeway)}
 	if subject != "" {
 		o.Subject = i.SubjectPrefix + subject
 	}
 	if !o.Valid() {
-		return gateway.Operator{}, errShape("subject")
+		return caller.Operator{}, errShape("subject")
 	}
 	return o, nil
 }

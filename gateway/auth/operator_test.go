@@ -13,7 +13,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 var operatorGrant = OperatorGrant{Subject: "olga", Life: time.Hour}
@@ -27,7 +27,7 @@ func TestOperatorsTokensVerify_B1_A7(t *testing.T) {
 	for name, at := range map[string]time.Duration{"at once": 0, "again": 0, "a slow clock": -Leeway, "in the leeway": time.Hour + Leeway - time.Second} {
 		clock.now = epoch.Add(at)
 		o, err := a.VerifyOperator(t.Context(), token.Reveal())
-		if err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{gateway.RoleOperator}) || !o.Expires.Equal(epoch.Add(time.Hour+Leeway)) {
+		if err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{caller.RoleOperator}) || !o.Expires.Equal(epoch.Add(time.Hour+Leeway)) {
 			t.Errorf("%s: %+v %v", name, o, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestHostileOperatorTokens_B1_A7(t *testing.T) {
 	sign := func(key any, change jwt.MapClaims, drop ...string) string {
 		t.Helper()
 		c := jwt.MapClaims{
-			"iss": Issuer, "aud": OperatorAudience, "sub": "olga", "roles": []string{gateway.RoleOperator},
+			"iss": Issuer, "aud": OperatorAudience, "sub": "olga", "roles": []string{caller.RoleOperator},
 			"exp": epoch.Add(time.Hour).Unix(), "nbf": epoch.Unix(),
 		}
 		for k, v := range change {
@@ -94,7 +94,7 @@ func TestHostileOperatorTokens_B1_A7(t *testing.T) {
 		t.Fatal(err)
 	}
 	headed := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{
-		"iss": Issuer, "aud": OperatorAudience, "sub": "olga", "roles": []string{gateway.RoleOperator},
+		"iss": Issuer, "aud": OperatorAudience, "sub": "olga", "roles": []string{caller.RoleOperator},
 		"exp": epoch.Add(time.Hour).Unix(), "nbf": epoch.Unix(),
 	})
 	headed.Header["kid"] = "1"
@@ -110,8 +110,8 @@ func TestHostileOperatorTokens_B1_A7(t *testing.T) {
 		"no audience":         sign(a.key, nil, "aud"),
 		"a tenant":            sign(a.key, jwt.MapClaims{"tenant": "acme"}),
 		"no roles":            sign(a.key, nil, "roles"),
-		"role admin":          sign(a.key, jwt.MapClaims{"roles": []string{gateway.RoleAdmin}}),
-		"role beside it":      sign(a.key, jwt.MapClaims{"roles": []string{gateway.RoleOperator, gateway.RoleAdmin}}),
+		"role admin":          sign(a.key, jwt.MapClaims{"roles": []string{caller.RoleAdmin}}),
+		"role beside it":      sign(a.key, jwt.MapClaims{"roles": []string{caller.RoleOperator, caller.RoleAdmin}}),
 		"no subject":          sign(a.key, nil, "sub"),
 		"subject with NUL":    sign(a.key, jwt.MapClaims{"sub": "a\x00b"}),
 		"another issuer":      sign(a.key, jwt.MapClaims{"iss": "https://evil.org"}),
@@ -141,7 +141,7 @@ func TestOperatorGrantsThatAreNone(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if token, err := a.Issue(Grant{Tenant: "acme", Subject: "ada", Roles: []string{gateway.RoleOperator}}); !errors.Is(err, ErrGrant) || token != "" {
+	if token, err := a.Issue(Grant{Tenant: "acme", Subject: "ada", Roles: []string{caller.RoleOperator}}); !errors.Is(err, ErrGrant) || token != "" {
 		t.Errorf("a tenant's operator: %v", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 // refusal is an [ErrToken] that names the check which failed, for those who count.
@@ -26,14 +26,14 @@ func (r refusal) Unwrap() error { return r.error }
 
 // checks are the causes by what [errShape] says; all else is a text that is no token.
 var checks = map[string]string{
-	"alg":       gateway.CauseSignature,
-	"signature": gateway.CauseSignature,
-	"iss":       gateway.CauseIssuer, "iss of operators": gateway.CauseIssuer, "iss of tenants": gateway.CauseIssuer,
-	"aud": gateway.CauseAudience, "aud of operators": gateway.CauseAudience,
-	"exp": gateway.CauseTime, "no exp": gateway.CauseTime, "nbf": gateway.CauseTime, "iat": gateway.CauseTime,
-	"roles": gateway.CauseClaims, "subject": gateway.CauseClaims, "subject or roles": gateway.CauseClaims,
-	"audience or tenant": gateway.CauseClaims, "audience, tenant or subject": gateway.CauseClaims, "audience, tenant or roles": gateway.CauseClaims,
-	"tenant, subject or workspace": gateway.CauseClaims, "tenant or subject": gateway.CauseClaims, "not a tenant of the issuer": gateway.CauseClaims,
+	"alg":       caller.CauseSignature,
+	"signature": caller.CauseSignature,
+	"iss":       caller.CauseIssuer, "iss of operators": caller.CauseIssuer, "iss of tenants": caller.CauseIssuer,
+	"aud": caller.CauseAudience, "aud of operators": caller.CauseAudience,
+	"exp": caller.CauseTime, "no exp": caller.CauseTime, "nbf": caller.CauseTime, "iat": caller.CauseTime,
+	"roles": caller.CauseClaims, "subject": caller.CauseClaims, "subject or roles": caller.CauseClaims,
+	"audience or tenant": caller.CauseClaims, "audience, tenant or subject": caller.CauseClaims, "audience, tenant or roles": caller.CauseClaims,
+	"tenant, subject or workspace": caller.CauseClaims, "tenant or subject": caller.CauseClaims, "not a tenant of the issuer": caller.CauseClaims,
 }
 
 const notYetValid = "not_yet_valid"
@@ -45,22 +45,22 @@ var details = map[string]string{"nbf": notYetValid, "iat": notYetValid, "no exp"
 func errShape(what string) error {
 	cause, ok := checks[what]
 	if !ok {
-		cause = gateway.CauseMalformed
+		cause = caller.CauseMalformed
 	}
 	return refusal{fmt.Errorf("%w: %s", ErrToken, what), cause, details[what]}
 }
 
 // refused is a token that the library, or the keys of an issuer, do not let pass.
 func refused(err error) error {
-	cause := gateway.CauseMalformed
+	cause := caller.CauseMalformed
 	for _, c := range []struct {
 		is    error
 		cause string
 	}{
-		{jwt.ErrTokenInvalidAudience, gateway.CauseAudience}, {jwt.ErrTokenInvalidIssuer, gateway.CauseIssuer},
-		{jwt.ErrTokenExpired, gateway.CauseTime}, {jwt.ErrTokenNotValidYet, gateway.CauseTime}, {jwt.ErrTokenUsedBeforeIssued, gateway.CauseTime},
-		{jwt.ErrTokenRequiredClaimMissing, gateway.CauseClaims}, {jwt.ErrTokenInvalidSubject, gateway.CauseClaims},
-		{jwt.ErrTokenSignatureInvalid, gateway.CauseSignature}, {errNoKey, gateway.CauseSignature},
+		{jwt.ErrTokenInvalidAudience, caller.CauseAudience}, {jwt.ErrTokenInvalidIssuer, caller.CauseIssuer},
+		{jwt.ErrTokenExpired, caller.CauseTime}, {jwt.ErrTokenNotValidYet, caller.CauseTime}, {jwt.ErrTokenUsedBeforeIssued, caller.CauseTime},
+		{jwt.ErrTokenRequiredClaimMissing, caller.CauseClaims}, {jwt.ErrTokenInvalidSubject, caller.CauseClaims},
+		{jwt.ErrTokenSignatureInvalid, caller.CauseSignature}, {errNoKey, caller.CauseSignature},
 	} {
 		if errors.Is(err, c.is) {
 			cause = c.cause
@@ -71,7 +71,7 @@ func refused(err error) error {
 	switch {
 	case errors.Is(err, errNoKey):
 		detail = "unknown_signing_key"
-	case cause == gateway.CauseTime && !errors.Is(err, jwt.ErrTokenExpired):
+	case cause == caller.CauseTime && !errors.Is(err, jwt.ErrTokenExpired):
 		detail = notYetValid
 	}
 	return refusal{fmt.Errorf("%w: %w", ErrToken, err), cause, detail}

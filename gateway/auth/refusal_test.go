@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 // The cause "time" and the cause "signature" each cover checks that an operator must tell apart.
@@ -23,12 +23,12 @@ func TestRefusalsOfAnIssuersTokenNameTheCheck_B1(t *testing.T) {
 func TestRefusalsNameTheirCause_B1(t *testing.T) {
 	a, _ := authority(t)
 	want := map[string]string{
-		"alg none": gateway.CauseSignature, "HS256 with the public key": gateway.CauseSignature, "another key": gateway.CauseSignature,
-		"signature changed": gateway.CauseSignature, "claims of another": gateway.CauseSignature,
-		"header jwk": gateway.CauseMalformed, "two parts": gateway.CauseMalformed, "huge": gateway.CauseMalformed, "not JSON": gateway.CauseMalformed,
-		"wrong aud": gateway.CauseAudience, "wrong iss": gateway.CauseIssuer,
-		"expired": gateway.CauseTime, "nbf in the future": gateway.CauseTime,
-		"no exp": gateway.CauseClaims, "no tenant": gateway.CauseClaims, "tenant ../": gateway.CauseClaims, "no subject": gateway.CauseClaims,
+		"alg none": caller.CauseSignature, "HS256 with the public key": caller.CauseSignature, "another key": caller.CauseSignature,
+		"signature changed": caller.CauseSignature, "claims of another": caller.CauseSignature,
+		"header jwk": caller.CauseMalformed, "two parts": caller.CauseMalformed, "huge": caller.CauseMalformed, "not JSON": caller.CauseMalformed,
+		"wrong aud": caller.CauseAudience, "wrong iss": caller.CauseIssuer,
+		"expired": caller.CauseTime, "nbf in the future": caller.CauseTime,
+		"no exp": caller.CauseClaims, "no tenant": caller.CauseClaims, "tenant ../": caller.CauseClaims, "no subject": caller.CauseClaims,
 	}
 	for name, token := range hostile(t, a) {
 		_, err := a.Verify(t.Context(), token)

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 // Config is whose tokens are good.
@@ -79,11 +79,11 @@ func (t *Tokens) issued(token string) (*issuer, parsed, error) {
 	return nil, p, errShape("iss")
 }
 
-// Verify implements [gateway.Verifier]. Every error is [ErrToken], a context's, or
+// Verify implements [caller.Verifier]. Every error is [ErrToken], a context's, or
 // of code UNAVAILABLE, when the issuer's keys cannot be read.
-func (t *Tokens) Verify(ctx context.Context, token string) (gateway.Principal, error) {
+func (t *Tokens) Verify(ctx context.Context, token string) (caller.Principal, error) {
 	if len(token) > maxTokenBytes {
-		return gateway.Principal{}, errShape("too long")
+		return caller.Principal{}, errShape("too long")
 	}
 	now := t.now()
 	if p, ok := t.seen.get(token, now); ok {
@@ -92,7 +92,7 @@ func (t *Tokens) Verify(ctx context.Context, token string) (gateway.Principal, e
 	i, parsed, err := t.issued(token)
 	switch {
 	case err != nil:
-		return gateway.Principal{}, err
+		return caller.Principal{}, err
 	case i == nil:
 		p, err := t.local.check(token)
 		if err == nil {
@@ -100,11 +100,11 @@ func (t *Tokens) Verify(ctx context.Context, token string) (gateway.Principal, e
 		}
 		return p, err
 	case i.Operator:
-		return gateway.Principal{}, errShape("iss of operators")
+		return caller.Principal{}, errShape("iss of operators")
 	}
 	c, err := i.check(ctx, parsed)
 	if err != nil {
-		return gateway.Principal{}, err
+		return caller.Principal{}, err
 	}
 	p, err := i.principal(c)
 	if err == nil {
@@ -113,20 +113,20 @@ func (t *Tokens) Verify(ctx context.Context, token string) (gateway.Principal, e
 	return p, err
 }
 
-// VerifyOperator implements [gateway.OperatorVerifier]; errors are as those of Verify.
-func (t *Tokens) VerifyOperator(ctx context.Context, token string) (gateway.Operator, error) {
+// VerifyOperator implements [caller.OperatorVerifier]; errors are as those of Verify.
+func (t *Tokens) VerifyOperator(ctx context.Context, token string) (caller.Operator, error) {
 	i, parsed, err := t.issued(token)
 	switch {
 	case err != nil:
-		return gateway.Operator{}, err
+		return caller.Operator{}, err
 	case i == nil:
 		return t.local.VerifyOperator(ctx, token)
 	case !i.Operator:
-		return gateway.Operator{}, errShape("iss of tenants")
+		return caller.Operator{}, errShape("iss of tenants")
 	}
 	c, err := i.check(ctx, parsed)
 	if err != nil {
-		return gateway.Operator{}, err
+		return caller.Operator{}, err
 	}
 	return i.operator(c)
 }

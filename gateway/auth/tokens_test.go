@@ -15,7 +15,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -58,7 +58,7 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 	operator := claimsOf(ops.URL, jwt.MapClaims{"aud": []string{"ops"}, "org_id": nil, "roles": []string{"sre"}, "sub": "olga"})
 	text := signed(t, "EdDSA", "k", k["ed"], operator)
 	for range 2 {
-		if o, err := a.VerifyOperator(t.Context(), text); err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{gateway.RoleOperator}) {
+		if o, err := a.VerifyOperator(t.Context(), text); err != nil || o.Subject != "olga" || !slices.Equal(o.Roles, []string{caller.RoleOperator}) {
 			t.Fatalf("%+v %v", o, err)
 		}
 		if p, err := a.Verify(t.Context(), text); !errors.Is(err, ErrToken) {
@@ -94,7 +94,7 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 func TestClaimsMeanWhatTheConfigurationSays_B1(t *testing.T) {
 	k := testKeys()["ed"]
 	idp := newIDP(t, jwkOf("k", "", k.Public()))
-	verify := func(change func(*IssuerConfig), claims jwt.MapClaims) (gateway.Principal, error) {
+	verify := func(change func(*IssuerConfig), claims jwt.MapClaims) (caller.Principal, error) {
 		c := idp.config()
 		change(&c)
 		a, _ := tokens(t, c)
@@ -314,7 +314,7 @@ func TestSigningKeysAreRotatedWithoutAGap_B1(t *testing.T) {
 	}
 	defer all.Close()
 	for _, v := range []interface {
-		Verify(context.Context, string) (gateway.Principal, error)
+		Verify(context.Context, string) (caller.Principal, error)
 	}{both, all} {
 		for _, token := range []string{first, issue(both), issue(after)} {
 			if _, err := v.Verify(t.Context(), token); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -27,9 +27,9 @@ const (
 	codeNoKnowledge = 2001
 )
 
-// Door serves POST /dify/retrieval. Dify is told the address up to /dify.
-func Door() inside.Door {
-	return inside.Door{Protocol: "dify", Routes: func(api *connect.Client) map[string]http.Handler {
+// Adapter serves POST /dify/retrieval. Dify is told the address up to /dify.
+func Adapter() inprocess.Adapter {
+	return inprocess.Adapter{Protocol: "dify", Routes: func(api *connect.Client) map[string]http.Handler {
 		return map[string]http.Handler{"POST /dify/retrieval": retrieval{
 			granaryv1connect.NewSearchServiceClient(api), granaryv1connect.NewAccessServiceClient(api)}}
 	}}
@@ -57,7 +57,7 @@ func (s retrieval) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// An address is tried with neither, or even without a body, when it is registered.
 	if wrong != nil || in.KnowledgeID == "" || in.Query == "" {
 		if _, err := s.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {
-			refuse(w, r, inside.ProblemOf(err))
+			refuse(w, r, inprocess.ProblemOf(err))
 			return
 		}
 		if wrong != nil {
@@ -70,7 +70,7 @@ func (s retrieval) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	found, err := s.searches.Search(r.Context(), &v1.SearchRequest{KnowledgeBase: in.KnowledgeID, Query: in.Query, Filter: filter,
 		Retrieval: retrievalOf(in)})
 	if err != nil {
-		refuse(w, r, inside.ProblemOf(err))
+		refuse(w, r, inprocess.ProblemOf(err))
 		return
 	}
 	answer(w, http.StatusOK, recordsOf(found, in.Setting.Threshold))
@@ -111,7 +111,7 @@ func retrievalOf(in request) *v1.RetrievalConfig {
 }
 
 // refuse tells an error of the API. Dify shows the answer to its users.
-func refuse(w http.ResponseWriter, r *http.Request, p inside.Problem) {
+func refuse(w http.ResponseWriter, r *http.Request, p inprocess.Problem) {
 	switch {
 	case p.Status == http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Bearer realm="granary"`)

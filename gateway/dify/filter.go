@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -78,7 +78,7 @@ func (c condition) filter() (string, error) {
 		if name == "" {
 			return "", mistake("A metadata condition must not have an empty name.")
 		}
-		part, err := c.compare("metadata." + inside.Quote(name))
+		part, err := c.compare("metadata." + inprocess.Quote(name))
 		if err != nil {
 			return "", err
 		}
@@ -108,9 +108,9 @@ func (c condition) compare(key string) (string, error) {
 	text := textOf(c.Value)
 	switch c.Operator {
 	case "contains":
-		return key + " : " + inside.Quote("*"+text+"*"), nil
+		return key + " : " + inprocess.Quote("*"+text+"*"), nil
 	case "not contains":
-		return "NOT " + key + " : " + inside.Quote("*"+text+"*"), nil
+		return "NOT " + key + " : " + inprocess.Quote("*"+text+"*"), nil
 	case "start with":
 		return edge(key, text, text+"*", strings.HasPrefix(text, "*"))
 	case "end with":
@@ -120,15 +120,15 @@ func (c condition) compare(key string) (string, error) {
 	case "not in":
 		return "NOT (" + among(key, c.Value) + ")", nil
 	case "before":
-		return key + " < " + inside.Quote(momentOf(c.Value)), nil
+		return key + " < " + inprocess.Quote(momentOf(c.Value)), nil
 	case "after":
-		return key + " > " + inside.Quote(momentOf(c.Value)), nil
+		return key + " > " + inprocess.Quote(momentOf(c.Value)), nil
 	}
 	sign, ok := signs[c.Operator]
 	if !ok {
 		return "", mistake(fmt.Sprintf("Unknown comparison_operator %q.", c.Operator))
 	}
-	return key + " " + sign + " " + inside.Quote(text), nil
+	return key + " " + sign + " " + inprocess.Quote(text), nil
 }
 
 var signs = map[string]string{"is": "=", "is not": "!=", "=": "=", "≠": "!=", "!=": "!=",
@@ -142,7 +142,7 @@ func edge(key, text, pattern string, hidden bool) (string, error) {
 	if text == "" {
 		return key + ` : "*"`, nil
 	}
-	return key + " : " + inside.Quote(pattern), nil
+	return key + " : " + inprocess.Quote(pattern), nil
 }
 
 // among compares with each of a list, or of a text with commas.
@@ -152,18 +152,18 @@ func among(key string, value any) string {
 	case []any:
 		for _, one := range v {
 			if one != nil {
-				quoted = append(quoted, inside.Quote(textOf(one)))
+				quoted = append(quoted, inprocess.Quote(textOf(one)))
 			}
 		}
 	default:
 		for one := range strings.SplitSeq(textOf(v), ",") {
 			if one = strings.TrimSpace(one); one != "" {
-				quoted = append(quoted, inside.Quote(one))
+				quoted = append(quoted, inprocess.Quote(one))
 			}
 		}
 	}
 	if len(quoted) == 0 {
-		return inside.Nothing
+		return inprocess.Nothing
 	}
 	return key + " IN [" + strings.Join(quoted, ", ") + "]"
 }

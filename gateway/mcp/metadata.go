@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 )
 
 const wellKnown = "/.well-known/oauth-protected-resource"
@@ -30,14 +30,14 @@ func (c Config) metadata(w http.ResponseWriter, r *http.Request) {
 		path = "/mcp"
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(resource{Resource: inside.BaseURL(c.PublicURL, r) + path, Name: "Granary", // nobody is left to tell
+	_ = json.NewEncoder(w).Encode(resource{Resource: inprocess.BaseURL(c.PublicURL, r) + path, Name: "Granary", // nobody is left to tell
 		AuthorizationServers: c.Issuers, Scopes: c.Scopes, BearerMethods: []string{"header"}})
 }
 
 // challenge says where a client learns how to log in.
 func (c Config) challenge(w http.ResponseWriter, r *http.Request, parts ...string) {
 	if len(c.Issuers) > 0 {
-		parts = append(parts, `resource_metadata="`+inside.BaseURL(c.PublicURL, r)+wellKnown+strings.TrimSuffix(r.URL.EscapedPath(), "/")+`"`)
+		parts = append(parts, `resource_metadata="`+inprocess.BaseURL(c.PublicURL, r)+wellKnown+strings.TrimSuffix(r.URL.EscapedPath(), "/")+`"`)
 	}
 	if len(c.Scopes) > 0 {
 		parts = append(parts, `scope="`+strings.Join(c.Scopes, " ")+`"`)

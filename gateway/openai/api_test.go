@@ -15,7 +15,7 @@ import (
 	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -132,7 +132,7 @@ func serve(t *testing.T, a *api) func(method, path, contentType, body string) (i
 	granaryv1connect.RegisterSearchServiceHandler(s, a)
 	granaryv1connect.RegisterEventServiceHandler(s, a)
 	mux := http.NewServeMux()
-	inside.Mount(mux, s, slog.New(slog.DiscardHandler), func([]string) string { return "r1" }, Door())
+	inprocess.Mount(mux, s, slog.New(slog.DiscardHandler), func([]string) string { return "r1" }, Adapter())
 	return func(method, path, contentType, body string) (int, http.Header, string) {
 		t.Helper()
 		r := httptest.NewRequest(method, path, strings.NewReader(body))

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/wire"
 )
 
@@ -56,12 +56,12 @@ func (f *filter) text(at string, depth int) (string, error) {
 	if many != (op == "IN") {
 		return "", wire.Invalid(at+".value", "'in' and 'nin' filters require a list of values. Other types require a single value.")
 	}
-	out := inside.Nothing
+	out := inprocess.Nothing
 	if value != "" { // an empty list
 		if many {
 			value = "[" + value + "]"
 		}
-		out = "metadata." + inside.Quote(f.Key) + " " + op + " " + value
+		out = "metadata." + inprocess.Quote(f.Key) + " " + op + " " + value
 		if f.Key == "filename" && (op == "=" || op == "IN") { // an attribute that all files have
 			out = "(" + out + " OR name " + op + " " + value + ")"
 		}
@@ -107,11 +107,11 @@ func operand(at string, raw json.RawMessage) (text string, many bool, err error)
 	for i, v := range list {
 		switch v := v.(type) {
 		case string:
-			parts[i] = inside.Quote(v)
+			parts[i] = inprocess.Quote(v)
 		case json.Number:
-			parts[i] = inside.Quote(v.String())
+			parts[i] = inprocess.Quote(v.String())
 		case bool:
-			parts[i] = inside.Quote(fmt.Sprint(v))
+			parts[i] = inprocess.Quote(fmt.Sprint(v))
 		default:
 			return "", false, wire.Invalid(at, "A filter value must be a string, number or boolean.")
 		}

@@ -8,15 +8,15 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Door serves OpenAI's calls below /v1, but for those that have doors of their own.
-func Door() inside.Door {
-	return inside.Door{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
+// Adapter serves OpenAI's calls below /v1, but for those that have adapters of their own.
+func Adapter() inprocess.Adapter {
+	return inprocess.Adapter{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
 		s := &server{
 			access:    granaryv1connect.NewAccessServiceClient(api),
 			files:     granaryv1connect.NewFileServiceClient(api),
@@ -117,7 +117,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	wire.Fail(w, e)
 }
 
-// elsewhere are the calls below /v1 that have doors of their own.
+// elsewhere are the calls below /v1 that have adapters of their own.
 var elsewhere = []string{"GET /v1/models", "POST /v1/chat/completions", "POST /v1/responses"}
 
 // unknown answers for all that is not there, with what is.

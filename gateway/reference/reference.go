@@ -15,7 +15,7 @@ import (
 	"path"
 	"strings"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 )
 
 //go:embed pages.zip
@@ -33,7 +33,7 @@ var types = map[string]string{
 	".json": "application/json", ".yaml": "application/yaml",
 }
 
-// Routes are the handlers, by patterns of [http.ServeMux]. public is as in [inside.BaseURL].
+// Routes are the handlers, by patterns of [http.ServeMux]. public is as in [inprocess.BaseURL].
 func Routes(public string) (map[string]http.Handler, error) {
 	archive, err := zip.NewReader(strings.NewReader(pages), int64(len(pages)))
 	if err != nil {
@@ -63,7 +63,7 @@ func show(f *zip.File, public string) http.Handler {
 			http.Error(w, "Failed to load this page.", http.StatusInternalServerError)
 			return
 		}
-		if base := inside.BaseURL(public, r); plain(base) {
+		if base := inprocess.BaseURL(public, r); plain(base) {
 			text = bytes.ReplaceAll(text, []byte(address), []byte(base))
 		}
 		h := w.Header()

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/postgres"
 )
@@ -259,7 +259,7 @@ func (m *member) kill() error {
 
 // token is a credential of a tenant.
 func (f *fleet) token(tenant string) (string, error) {
-	t, err := f.authority.Issue(auth.Grant{Tenant: tenant, Subject: "bench", Roles: []string{gateway.RoleAdmin}})
+	t, err := f.authority.Issue(auth.Grant{Tenant: tenant, Subject: "bench", Roles: []string{caller.RoleAdmin}})
 	return t.Reveal(), err
 }
 

@@ -17,12 +17,14 @@ import (
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/service"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // quick answers at once.
-type quick struct{ gateway.Blobs }
+type quick struct{ service.Blobs }
 
 func (quick) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.Message, error) {
 	if kind == "tenant" {
@@ -61,7 +63,7 @@ func BenchmarkObserved_P2(b *testing.B) {
 	}
 	var doors [2]http.Handler
 	for i, o := range []gateway.Observer{nil, r.Calls} {
-		g, err := gateway.New(gateway.Config{Grains: quick{}, Blobs: quick{}, Verifier: authority, Observer: o, UploadKey: gateway.Secret(strings.Repeat("k", 32))})
+		g, err := gateway.New(gateway.Config{Grains: quick{}, Blobs: quick{}, Verifier: authority, Observer: o, UploadKey: caller.Secret(strings.Repeat("k", 32))})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/caller"
 )
 
 // callBuckets are upper bounds of seconds: finer below the 0.2 s that answers may take (D5),
@@ -52,8 +53,8 @@ func newCalls(tenants []string) *Calls {
 			[]string{"tenant", "outcome"}),
 		reasons: words{most: mostReasons}, listed: make(map[string]*tenantCounters),
 	}
-	for _, cause := range []string{gateway.CauseMissing, gateway.CauseMalformed, gateway.CauseSignature, gateway.CauseIssuer, gateway.CauseAudience,
-		gateway.CauseTime, gateway.CauseClaims, gateway.CauseKey, gateway.CauseTenant, gateway.CauseOther} {
+	for _, cause := range []string{caller.CauseMissing, caller.CauseMalformed, caller.CauseSignature, caller.CauseIssuer, caller.CauseAudience,
+		caller.CauseTime, caller.CauseClaims, caller.CauseKey, caller.CauseTenant, caller.CauseOther} {
 		c.refused.WithLabelValues(cause)
 	}
 	for _, id := range tenants {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/metrics"
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -109,7 +109,7 @@ func (a AnswersConfig) numbers(set breaker.Settings) breaker.Settings {
 }
 
 // newAnswers returns what writes answers; nil if nothing does.
-func (n *Node) newAnswers() (gateway.Answerer, error) {
+func (n *Node) newAnswers() (search.Answerer, error) {
 	if n.cfg.Answers.Provider == "" {
 		return nil, nil
 	}
@@ -138,14 +138,14 @@ func questionOf(req *v1.AskRequest) answer.Question {
 	return q
 }
 
-// Plan implements gateway.Answerer.
-func (a answers) Plan(ctx context.Context, req *v1.AskRequest) gateway.QueryPlan {
+// Plan implements search.Answerer.
+func (a answers) Plan(ctx context.Context, req *v1.AskRequest) search.QueryPlan {
 	plan := a.writer.Plan(ctx, questionOf(req))
 	a.count.AddTokens(plan.Input, plan.Output)
-	return gateway.QueryPlan{Queries: plan.Queries, InputTokens: int64(plan.Input), OutputTokens: int64(plan.Output)}
+	return search.QueryPlan{Queries: plan.Queries, InputTokens: int64(plan.Input), OutputTokens: int64(plan.Output)}
 }
 
-// Answer implements gateway.Answerer.
+// Answer implements search.Answerer.
 func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit, tell func(string, []int) error) (*v1.AnswerEnd, error) {
 	q := questionOf(req)
 	for _, h := range hits {

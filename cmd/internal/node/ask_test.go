@@ -18,7 +18,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -133,7 +133,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		<-begun
 	}
 	_, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
-	if p := inside.ProblemOf(err); p.Reason != kb.ReasonAnswersBusy || p.RetryAfter == 0 {
+	if p := inprocess.ProblemOf(err); p.Reason != kb.ReasonAnswersBusy || p.RetryAfter == 0 {
 		t.Errorf("a third answer: %v", err)
 	}
 	leave()
@@ -151,9 +151,9 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	})
 	nodetest.Await(t, "there is room again", func() bool {
 		got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
-		return inside.ProblemOf(err).Reason != kb.ReasonAnswersBusy
+		return inprocess.ProblemOf(err).Reason != kb.ReasonAnswersBusy
 	})
-	if p := inside.ProblemOf(err); p.Code != connect.CodeUnavailable || p.Reason != kb.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" || len(got.said) != 1 {
+	if p := inprocess.ProblemOf(err); p.Code != connect.CodeUnavailable || p.Reason != kb.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" || len(got.said) != 1 {
 		t.Errorf("%v after %v", err, got.said)
 	}
 	if !s.Logged("failed to generate an answer", "ANSWERS_UNAVAILABLE") || s.Logged(answertest.Key) {
@@ -165,7 +165,7 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
 	_, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When?"})
-	if p := inside.ProblemOf(err); p.Code != connect.CodeFailedPrecondition || p.Reason != kb.ReasonAnswersNotConfigured || p.Metadata["setting"] != "answers.provider" {
+	if p := inprocess.ProblemOf(err); p.Code != connect.CodeFailedPrecondition || p.Reason != kb.ReasonAnswersNotConfigured || p.Metadata["setting"] != "answers.provider" {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []node.AnswersConfig{{Model: "small"}, {Provider: "openai"}, {Provider: "other", Model: "small"}, {Provider: "ollama", Model: "small", URL: "localhost"},

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"granary.dev/granary/actors/retrieval"
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 )
 
 func (c *Completed) checkAuth() error {
@@ -29,8 +29,8 @@ func (c *Completed) checkAuth() error {
 }
 
 var (
-	_ gateway.Verifier         = (*auth.Tokens)(nil)
-	_ gateway.OperatorVerifier = (*auth.Tokens)(nil)
+	_ caller.Verifier         = (*auth.Tokens)(nil)
+	_ caller.OperatorVerifier = (*auth.Tokens)(nil)
 )
 
 // openAuthority finds out whose tokens are good, and makes the key of upload tokens.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -20,14 +20,14 @@ func (n *Node) dropCache(r *nodev1.DropCache) *nodev1.CacheDropped {
 // caches are those of all nodes.
 type caches struct{ n *Node }
 
-var _ gateway.Caches = caches{}
+var _ operator.Caches = caches{}
 
 // forgetTime bounds how long Redis may take to drop something.
 const forgetTime = 10 * time.Second
 
-// Drop implements gateway.Caches. After the first round no node puts anything into Redis that
+// Drop implements operator.Caches. After the first round no node puts anything into Redis that
 // it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
-func (c caches) Drop(ctx context.Context, p journal.CachePattern) (gateway.CacheDrop, error) {
+func (c caches) Drop(ctx context.Context, p journal.CachePattern) (operator.CacheDrop, error) {
 	out := c.round(ctx, p)
 	if c.n.redis == nil || c.n.pause.isPaused() {
 		return out, ctx.Err()
@@ -46,12 +46,12 @@ func (c caches) Drop(ctx context.Context, p journal.CachePattern) (gateway.Cache
 		}
 	}
 	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool { return slices.Contains(again.Unreachable, node) })
-	again.Shared, again.SharedAway = true, err != nil
+	again.Shared, again.SharedUnavailable = true, err != nil
 	return again, ctx.Err()
 }
 
 // round has each node drop what a pattern names.
-func (c caches) round(ctx context.Context, p journal.CachePattern) (out gateway.CacheDrop) {
+func (c caches) round(ctx context.Context, p journal.CachePattern) (out operator.CacheDrop) {
 	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}
 	var all sync.WaitGroup
 	var mu sync.Mutex

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/nodetest"
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -198,7 +198,7 @@ func storedAnswersFollowTheirDocuments(t *testing.T, s *nodetest.Server, model *
 
 	for _, user := range []string{"ann", ""} {
 		other := mint(t, s.URL, s.Clients, &granaryv1.TokenScope{KnowledgeBases: []string{"handbook"}, User: user})
-		if _, err := ask(t.Context(), other, req); inside.ProblemOf(err).Reason != kb.ReasonAnswerNotFound {
+		if _, err := ask(t.Context(), other, req); inprocess.ProblemOf(err).Reason != kb.ReasonAnswerNotFound {
 			t.Errorf("user %q continues another caller's conversation: %v", user, err)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/postgres"
 )
@@ -71,11 +71,11 @@ func (n *Node) older() (names []string) {
 	return names
 }
 
-// FinishUpgrade implements gateway.Cluster.
-func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (gateway.ClusterUpgrade, error) {
+// FinishUpgrade implements operator.Cluster.
+func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (operator.ClusterUpgrade, error) {
 	if dryRun {
 		f, err := o.n.database.Format(ctx)
-		out := gateway.ClusterUpgrade{Finished: f.Version >= kb.FormatNewest}
+		out := operator.ClusterUpgrade{Finished: f.Version >= kb.FormatNewest}
 		if !out.Finished {
 			if out.Older = o.n.older(); len(out.Older) == 0 && !f.Ready.IsZero() {
 				out.Ends = f.Ready.Add(o.n.cfg.Cluster.WayBack)
@@ -86,14 +86,14 @@ func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (gateway.Clu
 	for {
 		f, err := o.n.stepFormat(ctx, 0)
 		if err != nil || f.Version >= kb.FormatNewest {
-			return gateway.ClusterUpgrade{Finished: err == nil}, err
+			return operator.ClusterUpgrade{Finished: err == nil}, err
 		}
 		if older := o.n.older(); len(older) > 0 {
-			return gateway.ClusterUpgrade{}, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
+			return operator.ClusterUpgrade{}, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
 		}
 		select {
 		case <-ctx.Done():
-			return gateway.ClusterUpgrade{}, ctx.Err()
+			return operator.ClusterUpgrade{}, ctx.Err()
 		case <-time.After(time.Second):
 		}
 	}

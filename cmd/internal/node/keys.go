@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/sealed"
@@ -14,23 +14,23 @@ import (
 // keys are the keys of tenants as operators see them.
 type keys struct{ store *sealed.Store }
 
-var _ gateway.Keys = keys{}
+var _ operator.Keys = keys{}
 
-// List implements gateway.Keys.
-func (k keys) List(ctx context.Context, after string, limit int) ([]gateway.TenantKeys, string, error) {
+// List implements operator.Keys.
+func (k keys) List(ctx context.Context, after string, limit int) ([]operator.TenantKeys, string, error) {
 	list, err := k.store.List(ctx, after, limit)
 	if err != nil || len(list) == 0 {
 		return nil, "", err
 	}
-	out := make([]gateway.TenantKeys, len(list))
+	out := make([]operator.TenantKeys, len(list))
 	for i, r := range list {
 		out[i] = tenantKeys(r)
 	}
 	return out, list[len(list)-1].Tenant, nil
 }
 
-func tenantKeys(r sealed.KeyInfo) gateway.TenantKeys {
-	out := gateway.TenantKeys{Tenant: r.Tenant, Version: r.Version, KeyID: r.Primary, MasterID: r.Master, Created: r.Created,
+func tenantKeys(r sealed.KeyInfo) operator.TenantKeys {
+	out := operator.TenantKeys{Tenant: r.Tenant, Version: r.Version, KeyID: r.Primary, MasterID: r.Master, Created: r.Created,
 		Rotated: r.Rotated, Destroyed: r.Destroyed}
 	if r.Tenant == journal.StoreKeys {
 		out.Tenant = ""
@@ -38,8 +38,8 @@ func tenantKeys(r sealed.KeyInfo) gateway.TenantKeys {
 	return out
 }
 
-// Rotate implements gateway.Keys.
-func (k keys) Rotate(ctx context.Context, tenant string) (gateway.TenantKeys, error) {
+// Rotate implements operator.Keys.
+func (k keys) Rotate(ctx context.Context, tenant string) (operator.TenantKeys, error) {
 	r, err := k.store.Rotate(ctx, tenant)
 	return tenantKeys(r), keysError(err)
 }
@@ -47,16 +47,16 @@ func (k keys) Rotate(ctx context.Context, tenant string) (gateway.TenantKeys, er
 // rewrapTime is how long one call wraps keys, or writes values again: within the deadline of calls.
 const rewrapTime = 5 * time.Second
 
-// RotateMaster implements gateway.Keys.
+// RotateMaster implements operator.Keys.
 func (k keys) RotateMaster(ctx context.Context) (string, int, bool, error) {
 	done, err := k.store.RotateMaster(ctx, rewrapTime)
 	return done.Master, done.Wrapped, done.Complete, keysError(err)
 }
 
-// Reencrypt implements gateway.Keys.
-func (k keys) Reencrypt(ctx context.Context, tenant, from string) (gateway.Reencryption, error) {
+// Reencrypt implements operator.Keys.
+func (k keys) Reencrypt(ctx context.Context, tenant, from string) (operator.Reencryption, error) {
 	r, err := k.store.Reencrypt(ctx, tenant, from, rewrapTime)
-	return gateway.Reencryption{Seen: r.Seen, Sealed: r.Sealed, Broken: r.Broken, Stage: r.Stage, Next: r.Next, Destroyed: r.Dropped,
+	return operator.Reencryption{Seen: r.Seen, Sealed: r.Sealed, Broken: r.Broken, Stage: r.Stage, Next: r.Next, Destroyed: r.Dropped,
 		Complete: r.Complete, NotBefore: r.NotBefore}, keysError(err)
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/metrics"
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/tracing"
 )
@@ -38,7 +38,7 @@ func (c *Completed) checkMetrics() error {
 	}
 	seen := make(map[string]bool, len(m.Tenants))
 	for _, t := range m.Tenants {
-		if !gateway.ValidTenant(t) || seen[t] {
+		if !rpc.ValidTenant(t) || seen[t] {
 			return configErrorf("metrics.tenants: %q is invalid or duplicated", t)
 		}
 		seen[t] = true

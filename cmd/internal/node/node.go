@@ -32,8 +32,10 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/report"
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/connector/registry"
@@ -71,8 +73,8 @@ type Node struct {
 	tokens   *auth.Tokens
 	link     *signin.Link // into the console; nil: this is no development server
 	trail    *trail.Service
-	uploads  gateway.Secret
-	pepper   gateway.Secret     // of API keys
+	uploads  caller.Secret
+	pepper   caller.Secret      // of API keys
 	receipts ed25519.PrivateKey // signs proofs of erasures
 	webhooks *webhook.HTTPSender
 	asker    *asker
@@ -285,8 +287,8 @@ func (n *Node) startMeters() {
 // meters is what the node holds of limits, as the gateway asks for it.
 type meters struct{ holder *ratelimit.Holder }
 
-// Account implements gateway.Meters.
-func (m meters) Account(tenant string, k tenant.Meter) gateway.Account {
+// Account implements caller.Meters.
+func (m meters) Account(tenant string, k tenant.Meter) caller.Account {
 	return m.holder.Account(tenant, k)
 }
 
@@ -350,7 +352,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Config{Answers: answers, Conversations: n.store, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), Lone: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Bucket: n.bucket, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
+	n.gateway, err = gateway.New(gateway.Config{Answers: answers, Conversations: n.store, AnswersAtOnce: n.cfg.Answers.PerTenant, Grains: n.gatewayAsker(), Blobs: n.store, Files: n.store, Verifier: n.tokens, Operators: n.tokens, Cluster: n.operators(), SingleNode: &operators{n}, Caches: caches{n}, Reads: &n.reads, Keys: keys{n.sealed}, Backups: backups{n}, Bucket: n.bucket, Tenants: tenantList{n.store}, KeyPepper: n.pepper,
 		RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown, Receipts: n.store, ReceiptKey: n.receiptPublicKey(), WebhookSecrets: n.webhooks, UploadKey: n.uploads, Logger: n.log,
 		MultiSearcher:    n.grains.MultiSearcher(),
 		CheckScopeFilter: checkScopeFilter, AccessTimeout: n.cfg.Doubles.AccessTimeout, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
@@ -374,7 +376,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 }
 
 // gatewayAsker returns the gateway's way to the grains.
-func (n *Node) gatewayAsker() gateway.Grains {
+func (n *Node) gatewayAsker() rpc.Grains {
 	if n.cfg.shared() {
 		return n.grains.EmbeddingQueries(n.asker)
 	}

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -23,7 +23,7 @@ import (
 type operators struct{ n *Node }
 
 // operators gives nil on a node that is alone: the gateway says so then.
-func (n *Node) operators() gateway.Cluster {
+func (n *Node) operators() operator.Cluster {
 	if !n.cfg.shared() {
 		return nil
 	}
@@ -33,10 +33,10 @@ func (n *Node) operators() gateway.Cluster {
 // describeTime bounds how long one node may take to tell how it is.
 const describeTime = time.Second
 
-// Nodes implements gateway.Cluster.
-func (o *operators) Nodes(ctx context.Context) ([]gateway.ClusterNode, error) {
+// Nodes implements operator.Cluster.
+func (o *operators) Nodes(ctx context.Context) ([]operator.ClusterNode, error) {
 	if !o.n.cfg.shared() {
-		return []gateway.ClusterNode{o.lone(ctx)}, nil
+		return []operator.ClusterNode{o.lone(ctx)}, nil
 	}
 	nodes := o.known()
 	var all sync.WaitGroup
@@ -50,18 +50,18 @@ func (o *operators) Nodes(ctx context.Context) ([]gateway.ClusterNode, error) {
 }
 
 // mayServe tells whether a node still runs, as far as anybody knows.
-func mayServe(node *gateway.ClusterNode) bool {
-	return node.State != gateway.NodeDead && node.State != gateway.NodeLeft || node.GossipState == gateway.GossipAlive
+func mayServe(node *operator.ClusterNode) bool {
+	return node.State != operator.NodeDead && node.State != operator.NodeLeft || node.GossipState == operator.GossipAlive
 }
 
 // known merges the view and gossip. A node that left may be back under the same
 // name as one that only sends calls on: gossip knows it then.
-func (o *operators) known() []gateway.ClusterNode {
+func (o *operators) known() []operator.ClusterNode {
 	view, shares := o.n.cluster.View(), o.n.cluster.Shares()
-	byName := make(map[string]*gateway.ClusterNode)
+	byName := make(map[string]*operator.ClusterNode)
 	for i := range view.Members {
 		m := &view.Members[i]
-		byName[m.Name] = &gateway.ClusterNode{Name: m.Name, Boot: m.Boot, Actors: m.Addr, Zone: m.Zone, State: gateway.NodeState(m.State),
+		byName[m.Name] = &operator.ClusterNode{Name: m.Name, Boot: m.Boot, Actors: m.Addr, Zone: m.Zone, State: operator.NodeState(m.State),
 			Partitions: shares[m.NodeID], Self: m.Name == o.n.cfg.Node}
 	}
 	for _, g := range o.n.cluster.Gossip() {
@@ -75,27 +75,27 @@ func (o *operators) known() []gateway.ClusterNode {
 		case !there && gone:
 			continue
 		case !there:
-			node = &gateway.ClusterNode{Name: id.Name, Boot: id.Boot, State: gateway.NodeAbsent, Self: id.Name == o.n.cfg.Node}
+			node = &operator.ClusterNode{Name: id.Name, Boot: id.Boot, State: operator.NodeAbsent, Self: id.Name == o.n.cfg.Node}
 			byName[id.Name] = node
-		case gone && (node.Boot != id.Boot || node.GossipState == gateway.GossipAlive):
+		case gone && (node.Boot != id.Boot || node.GossipState == operator.GossipAlive):
 			continue // an earlier life
 		}
-		node.GossipState = gateway.GossipState(g.State.String())
+		node.GossipState = operator.GossipState(g.State.String())
 		if gone {
-			node.GossipState = gateway.GossipGone
+			node.GossipState = operator.GossipGone
 		}
 		node.API, node.Gossip, node.Roles, node.Version, node.Load, node.Format = g.Meta.API, g.Addr, g.Meta.Roles, g.Meta.Version, g.Meta.Load, g.Meta.Format
 	}
-	out := make([]gateway.ClusterNode, 0, len(byName))
+	out := make([]operator.ClusterNode, 0, len(byName))
 	for _, n := range byName {
 		out = append(out, *n)
 	}
-	slices.SortFunc(out, func(a, b gateway.ClusterNode) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b operator.ClusterNode) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
 // describe asks a node how it is.
-func (o *operators) describe(ctx context.Context, node *gateway.ClusterNode) {
+func (o *operators) describe(ctx context.Context, node *operator.ClusterNode) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 	d, err := o.n.cluster.Describe(ctx, node.Name)
@@ -112,50 +112,50 @@ func (o *operators) describe(ctx context.Context, node *gateway.ClusterNode) {
 	}
 }
 
-func clusterBreakers(node string, open []*nodev1.NodeBreaker) []gateway.ClusterBreaker {
-	out := make([]gateway.ClusterBreaker, len(open))
+func clusterBreakers(node string, open []*nodev1.NodeBreaker) []operator.ClusterBreaker {
+	out := make([]operator.ClusterBreaker, len(open))
 	for i, b := range open {
-		out[i] = gateway.ClusterBreaker{Node: node, Service: b.GetService(), Operation: b.GetOperation(),
-			HalfOpen: b.GetHalfOpen(), Since: b.GetSince().AsTime(), Again: b.GetAgain().AsTime(), Failure: b.GetFailure(), Failed: b.GetFailed().AsTime()}
+		out[i] = operator.ClusterBreaker{Node: node, Service: b.GetService(), Operation: b.GetOperation(),
+			HalfOpen: b.GetHalfOpen(), Since: b.GetSince().AsTime(), RetryAt: b.GetAgain().AsTime(), Failure: b.GetFailure(), Failed: b.GetFailed().AsTime()}
 	}
 	return out
 }
 
-// View implements gateway.Cluster.
-func (o *operators) View(context.Context) (gateway.ClusterView, error) {
+// View implements operator.Cluster.
+func (o *operators) View(context.Context) (operator.ClusterView, error) {
 	v := o.n.cluster.View()
-	out := gateway.ClusterView{Version: v.Version, Round: v.Round, Rounds: protocol.Rounds, Fingerprint: v.Fingerprint, CommittedAt: v.CommittedAt}
+	out := operator.ClusterView{Version: v.Version, Round: v.Round, Rounds: protocol.Rounds, Fingerprint: v.Fingerprint, CommittedAt: v.CommittedAt}
 	for i := range v.Members {
 		m := &v.Members[i]
-		out.Members = append(out.Members, gateway.ClusterMember{Name: m.Name, Boot: m.Boot, Actors: m.Addr, Zone: m.Zone, State: gateway.NodeState(m.State)})
+		out.Members = append(out.Members, operator.ClusterMember{Name: m.Name, Boot: m.Boot, Actors: m.Addr, Zone: m.Zone, State: operator.NodeState(m.State)})
 	}
 	for _, x := range v.Overrides {
-		out.Overrides = append(out.Overrides, gateway.ClusterOverride{Tenant: x.Tenant, Node: x.Node, Automatic: x.Auto})
+		out.Overrides = append(out.Overrides, operator.ClusterOverride{Tenant: x.Tenant, Node: x.Node, Automatic: x.Auto})
 	}
 	return out, nil
 }
 
-// Placement implements gateway.Cluster.
-func (o *operators) Placement(ctx context.Context, tenant, name string) (gateway.ClusterPlacement, error) {
+// Placement implements operator.Cluster.
+func (o *operators) Placement(ctx context.Context, tenant, name string) (operator.ClusterPlacement, error) {
 	id := cluster.Identity{Kind: grain.KindKB, Tenant: tenant, ID: name}
 	if name == "" {
 		id = cluster.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 	}
 	p, err := o.n.cluster.Placement(id)
 	if err != nil {
-		return gateway.ClusterPlacement{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The name is not valid.")
+		return operator.ClusterPlacement{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The name is not valid.")
 	}
 	if p.Owner == "" {
-		return gateway.ClusterPlacement{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
+		return operator.ClusterPlacement{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
 	}
-	out := gateway.ClusterPlacement{Partition: p.Partition, Partitions: o.n.cluster.Partitions(), Node: p.Owner, TableNode: p.TableOwner,
+	out := operator.ClusterPlacement{Partition: p.Partition, Partitions: o.n.cluster.Partitions(), Node: p.Owner, TableNode: p.TableOwner,
 		Overridden: p.Override, View: p.View, Since: p.Tenure.Version, SinceTime: p.Tenure.CommittedAt}
 	out.Active = o.active(ctx, p.Owner, id)
 	row, err := o.n.store.Owner(ctx, journal.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
 	switch {
 	case errors.Is(err, journal.ErrNotFound):
 	case err != nil:
-		return gateway.ClusterPlacement{}, err
+		return operator.ClusterPlacement{}, err
 	default:
 		if out.Epoch = row.Epoch; !row.Released {
 			out.Holder = row.Node
@@ -184,11 +184,11 @@ func activationKey(a *nodev1.NodeActivation) string {
 	return a.GetKind() + "/" + a.GetTenant() + "/" + a.GetGrain()
 }
 
-// Activations implements gateway.Cluster. A position is a node and a key on it;
+// Activations implements operator.Cluster. A position is a node and a key on it;
 // nodes come in the order of their names.
-func (o *operators) Activations(ctx context.Context, q gateway.ActivationQuery) (gateway.ClusterActivations, error) {
+func (o *operators) Activations(ctx context.Context, q operator.ActivationQuery) (operator.ClusterActivations, error) {
 	node, after, _ := strings.Cut(q.After, "|")
-	var out gateway.ClusterActivations
+	var out operator.ClusterActivations
 	for _, name := range o.hosts(q.Node) {
 		if name < node {
 			continue
@@ -209,7 +209,7 @@ func (o *operators) Activations(ctx context.Context, q gateway.ActivationQuery) 
 		last := from
 		for _, a := range r.GetActivations() {
 			last = activationKey(a)
-			out.Items = append(out.Items, gateway.ClusterActivation{Node: name, Kind: a.GetKind(), Tenant: a.GetTenant(), ID: a.GetGrain(),
+			out.Items = append(out.Items, operator.ClusterActivation{Node: name, Kind: a.GetKind(), Tenant: a.GetTenant(), ID: a.GetGrain(),
 				Since: a.GetSince().AsTime(), Idle: time.Duration(a.GetIdleMillis()) * time.Millisecond, Queued: int(a.GetQueued()),
 				Pending: int(a.GetPending()), Served: int64(a.GetServed()), Stopping: a.GetStopping()})
 		}
@@ -240,7 +240,7 @@ func noNode(name string) error {
 	return kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "Node %s does not exist.", name)
 }
 
-// Drain implements gateway.Cluster.
+// Drain implements operator.Cluster.
 func (o *operators) Drain(ctx context.Context, node string) error {
 	v := o.n.cluster.View()
 	m, ok := v.Named(node)
@@ -265,7 +265,7 @@ func unreachable(node string) error {
 	return kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
 }
 
-// Relocate implements gateway.Cluster.
+// Relocate implements operator.Cluster.
 func (o *operators) Relocate(ctx context.Context, tenant, node string) error {
 	return nodeError(o.n.cluster.Relocate(ctx, tenant, node), node)
 }
@@ -284,13 +284,13 @@ func nodeError(err error, node string) error {
 	return unreachable(node)
 }
 
-// Rebalance implements gateway.Cluster.
-func (o *operators) Rebalance(ctx context.Context, dryRun bool) ([]gateway.ClusterMove, error) {
+// Rebalance implements operator.Cluster.
+func (o *operators) Rebalance(ctx context.Context, dryRun bool) ([]operator.ClusterMove, error) {
 	moves, err := o.n.cluster.Rebalance(ctx, dryRun)
 	if err != nil {
 		return nil, nodeError(err, "")
 	}
-	out := make([]gateway.ClusterMove, 0, len(moves))
+	out := make([]operator.ClusterMove, 0, len(moves))
 	for _, m := range moves {
 		out = append(out, clusterMove(m))
 	}
@@ -300,8 +300,8 @@ func (o *operators) Rebalance(ctx context.Context, dryRun bool) ([]gateway.Clust
 // letterPosition is a place in the list of dead letters.
 type letterPosition struct{ T, K, I, D string }
 
-// DeadLetters implements gateway.Cluster.
-func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([]gateway.ClusterDeadLetter, string, error) {
+// DeadLetters implements operator.Cluster.
+func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([]operator.ClusterDeadLetter, string, error) {
 	var from journal.DeadLetterRow
 	if after != "" {
 		var p letterPosition
@@ -315,9 +315,9 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 	if err != nil {
 		return nil, "", err
 	}
-	var out []gateway.ClusterDeadLetter
+	var out []operator.ClusterDeadLetter
 	for _, r := range rows {
-		out = append(out, gateway.ClusterDeadLetter{Tenant: r.Identity.Tenant, KnowledgeBase: r.Identity.ID, Document: r.Key,
+		out = append(out, operator.ClusterDeadLetter{Tenant: r.Identity.Tenant, KnowledgeBase: r.Identity.ID, Document: r.Key,
 			DisplayName: r.Name, Reason: r.Reason, Since: r.Since})
 	}
 	if len(rows) < limit {
@@ -328,7 +328,7 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 	return out, base64.RawURLEncoding.EncodeToString(raw), err
 }
 
-// DeadLetter implements gateway.Cluster: an operator must not process a document
+// DeadLetter implements operator.Cluster: an operator must not process a document
 // again that is well.
 func (o *operators) DeadLetter(ctx context.Context, tenant, name, document string) error {
 	id := journal.Identity{Tenant: tenant, Kind: grain.KindKB, ID: name}
@@ -343,21 +343,21 @@ func (o *operators) DeadLetter(ctx context.Context, tenant, name, document strin
 	return nil
 }
 
-func clusterMove(m *nodev1.NodeMove) gateway.ClusterMove {
-	out := gateway.ClusterMove{Tenant: m.GetTenant(), From: m.GetFrom(), To: m.GetTo()}
+func clusterMove(m *nodev1.NodeMove) operator.ClusterMove {
+	out := operator.ClusterMove{Tenant: m.GetTenant(), From: m.GetFrom(), To: m.GetTo()}
 	switch m.GetWhy() {
 	case "overloaded":
-		out.Reason = gateway.MoveOverloaded
+		out.Reason = operator.MoveOverloaded
 	case "sick":
-		out.Reason = gateway.MoveSick
+		out.Reason = operator.MoveSick
 	default:
-		out.Reason = gateway.MoveHome
+		out.Reason = operator.MoveHome
 	}
-	score := func(s *nodev1.NodeScore) *gateway.PlacementScore {
+	score := func(s *nodev1.NodeScore) *operator.PlacementScore {
 		if s == nil {
 			return nil
 		}
-		return &gateway.PlacementScore{Total: s.GetTotal(), Locality: s.GetLocality(), Headroom: s.GetHeadroom(), Nearness: s.GetNearness()}
+		return &operator.PlacementScore{Total: s.GetTotal(), Locality: s.GetLocality(), Headroom: s.GetHeadroom(), Nearness: s.GetNearness()}
 	}
 	out.FromScore, out.ToScore = score(m.GetFromScore()), score(m.GetToScore())
 	return out

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/postgres"
@@ -26,15 +26,15 @@ const (
 	adviceAuditRequests = 100_000 // in the last seven days
 )
 
-// Advice implements gateway.Cluster.
-func (o *operators) Advice(ctx context.Context) ([]gateway.ClusterAdvice, []string, error) {
+// Advice implements operator.Cluster.
+func (o *operators) Advice(ctx context.Context) ([]operator.ClusterAdvice, []string, error) {
 	found, room, err := o.n.database.Advise(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	var out []gateway.ClusterAdvice
+	var out []operator.ClusterAdvice
 	for _, a := range found {
-		out = append(out, gateway.ClusterAdvice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Statement})
+		out = append(out, operator.ClusterAdvice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Statement})
 	}
 	audit, err := o.auditAdvice(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ func (o *operators) Advice(ctx context.Context) ([]gateway.ClusterAdvice, []stri
 	return out, unreachable, ctx.Err()
 }
 
-func (o *operators) auditAdvice(ctx context.Context) ([]gateway.ClusterAdvice, error) {
+func (o *operators) auditAdvice(ctx context.Context) ([]operator.ClusterAdvice, error) {
 	size, err := o.n.database.AuditBytes(ctx)
 	if err != nil {
 		return nil, err
@@ -70,11 +70,11 @@ func (o *operators) auditAdvice(ctx context.Context) ([]gateway.ClusterAdvice, e
 }
 
 // adviseAudit warns of an audit log without retention that is large or grows quickly.
-func adviseAudit(keep time.Duration, size, weeklyRequests int64) []gateway.ClusterAdvice {
+func adviseAudit(keep time.Duration, size, weeklyRequests int64) []operator.ClusterAdvice {
 	if keep > 0 || size < adviceAuditBytes && weeklyRequests < adviceAuditRequests {
 		return nil
 	}
-	return []gateway.ClusterAdvice{{Reason: gateway.AdviceAuditUnbounded,
+	return []operator.ClusterAdvice{{Reason: operator.AdviceAuditUnbounded,
 		Figure:  fmt.Sprintf("the audit log takes %d MiB, and recorded %d requests in the last 7 days", size>>20, weeklyRequests),
 		Message: "The audit log is kept forever. Set a retention period on all nodes, and export the records that you need for longer.", Command: "audit: {keep: 8760h}"}}
 }
@@ -104,18 +104,18 @@ func (o *operators) descriptions(ctx context.Context) (told []*nodev1.NodeDescri
 }
 
 // adviseConnections warns of a server that lets fewer connections in than the nodes may open.
-func adviseConnections(nodes, each, room int) []gateway.ClusterAdvice {
+func adviseConnections(nodes, each, room int) []operator.ClusterAdvice {
 	if each == 0 {
 		each = postgres.DefaultConns
 	}
 	if nodes*each <= room {
 		return nil
 	}
-	return []gateway.ClusterAdvice{{Reason: gateway.AdviceConnections, Figure: fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
+	return []operator.ClusterAdvice{{Reason: operator.AdviceConnections, Figure: fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
 		Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.", Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns))}}
 }
 
-func advisePool(node string, p *nodev1.NodePool) []gateway.ClusterAdvice {
+func advisePool(node string, p *nodev1.NodePool) []operator.ClusterAdvice {
 	if p.GetAcquired() < adviceAcquired || float64(p.GetWaits()) < adviceWaits*float64(p.GetAcquired()) {
 		return nil
 	}
@@ -123,17 +123,17 @@ func advisePool(node string, p *nodev1.NodePool) []gateway.ClusterAdvice {
 	if each < adviceWait {
 		return nil
 	}
-	return []gateway.ClusterAdvice{{Reason: gateway.AdvicePoolWaits, Subject: "nodes/" + node,
+	return []operator.ClusterAdvice{{Reason: operator.AdvicePoolWaits, Subject: "nodes/" + node,
 		Figure:  fmt.Sprintf("%d %% of operations waited %v for one of %d connections (%s)", 100*p.GetWaits()/p.GetAcquired(), each.Round(time.Millisecond), p.GetMax(), p.GetName()),
 		Message: "Increase the node's connection pool, if the database has spare CPU.", Command: fmt.Sprintf("store_connections: %d", 2*postgres.DefaultConns)}}
 }
 
-func adviseReranking(r *nodev1.NodeReranking) []gateway.ClusterAdvice {
+func adviseReranking(r *nodev1.NodeReranking) []operator.ClusterAdvice {
 	if r.GetSearches() < adviceSearches || float64(r.GetChanged()) >= adviceChanged*float64(r.GetSearches()) {
 		return nil
 	}
 	each := time.Duration(r.GetSeconds() / float64(r.GetSearches()) * float64(time.Second))
-	return []gateway.ClusterAdvice{{Reason: gateway.AdviceRerankingIdle, Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
+	return []operator.ClusterAdvice{{Reason: operator.AdviceRerankingIdle, Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
 		Figure:  fmt.Sprintf("reranking took %v on average over %d searches and changed the top result in %d", each.Round(time.Millisecond), r.GetSearches(), r.GetChanged()),
 		Message: "Reranking adds latency but rarely changes the top result. The tenant can disable it.", Command: fmt.Sprintf("granary kb update %s --rerank=false", r.GetGrain())}}
 }

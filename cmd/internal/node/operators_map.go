@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 )
 
 // How much of one node is on the map.
@@ -13,9 +13,9 @@ const (
 	buildsTold   = 100
 )
 
-// Map implements gateway.Overview.
-func (o *operators) Map(ctx context.Context, tenant string) (gateway.ClusterMap, error) {
-	var out gateway.ClusterMap
+// Map implements operator.Overview.
+func (o *operators) Map(ctx context.Context, tenant string) (operator.ClusterMap, error) {
+	var out operator.ClusterMap
 	if o.n.cfg.shared() {
 		view, err := o.View(ctx)
 		if err != nil {
@@ -27,7 +27,7 @@ func (o *operators) Map(ctx context.Context, tenant string) (gateway.ClusterMap,
 	if err != nil {
 		return out, err
 	}
-	out.Nodes = make([]gateway.MappedNode, len(nodes))
+	out.Nodes = make([]operator.MappedNode, len(nodes))
 	var all sync.WaitGroup
 	for i := range nodes {
 		out.Nodes[i].ClusterNode = nodes[i]
@@ -41,10 +41,10 @@ func (o *operators) Map(ctx context.Context, tenant string) (gateway.ClusterMap,
 }
 
 // mapGrains asks a node for the first grains that it has.
-func (o *operators) mapGrains(ctx context.Context, node *gateway.MappedNode, tenant string) {
+func (o *operators) mapGrains(ctx context.Context, node *operator.MappedNode, tenant string) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
-	page, err := o.Activations(ctx, gateway.ActivationQuery{Node: node.Name, Tenant: tenant, Limit: grainsMapped + 1, SkipVacant: true})
+	page, err := o.Activations(ctx, operator.ActivationQuery{Node: node.Name, Tenant: tenant, Limit: grainsMapped + 1, SkipVacant: true})
 	if err != nil {
 		node.Problems, node.Builds = []string{notAnswering}, nil
 		return
@@ -54,9 +54,9 @@ func (o *operators) mapGrains(ctx context.Context, node *gateway.MappedNode, ten
 
 // lone is a node that is no member of a cluster. It has neither view nor gossip to learn of
 // itself from, and its description lacks what only other nodes ask for.
-func (o *operators) lone(ctx context.Context) gateway.ClusterNode {
+func (o *operators) lone(ctx context.Context) operator.ClusterNode {
 	n := o.n
-	self := gateway.ClusterNode{Name: n.cfg.Node, Boot: n.cluster.Self().Boot, State: gateway.NodeLive, Self: true,
+	self := operator.ClusterNode{Name: n.cfg.Node, Boot: n.cluster.Self().Boot, State: operator.NodeLive, Self: true,
 		Version: version(), Partitions: n.cluster.Partitions()}
 	o.describe(ctx, &self)
 	self.FailingGrains, _ = n.failingGrains()

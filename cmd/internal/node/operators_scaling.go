@@ -11,7 +11,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cluster/scaling"
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -95,14 +95,14 @@ func readingOf(nodes []*nodev1.NodeDescription, calls func(*nodev1.NodeWork) int
 	return r
 }
 
-// ScalingPlan implements gateway.Cluster.
-func (o *operators) ScalingPlan(ctx context.Context, sizes []gateway.ScalingSize) (gateway.ScalingPlan, error) {
+// ScalingPlan implements operator.Cluster.
+func (o *operators) ScalingPlan(ctx context.Context, sizes []operator.ScalingSize) (operator.ScalingPlan, error) {
 	seen, now := o.survey(ctx), time.Now()
-	out := gateway.ScalingPlan{Unreachable: seen.unreachable}
+	out := operator.ScalingPlan{Unreachable: seen.unreachable}
 	err := o.n.loads.look(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
 		for _, g := range scaling.Groups() {
-			size := gateway.ScalingSize{Group: gateway.ScalingGroup(g.String())}
-			if i := slices.IndexFunc(sizes, func(z gateway.ScalingSize) bool { return z.Group == size.Group }); i >= 0 {
+			size := operator.ScalingSize{Group: operator.ScalingGroup(g.String())}
+			if i := slices.IndexFunc(sizes, func(z operator.ScalingSize) bool { return z.Group == size.Group }); i >= 0 {
 				size = sizes[i]
 			}
 			r := seen.groups[g]
@@ -116,7 +116,7 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []gateway.ScalingSize
 			}
 			d := planned(s, scaling.Decide(s))
 			if other, ok := seen.shared[g]; ok {
-				d.SharedWith = gateway.ScalingGroup(other.String())
+				d.SharedWith = operator.ScalingGroup(other.String())
 			}
 			out.Decisions = append(out.Decisions, d)
 		}
@@ -125,11 +125,11 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []gateway.ScalingSize
 }
 
 // planned is a decision as operators see it.
-func planned(s scaling.State, d scaling.Decision) gateway.ScalingDecision {
-	out := gateway.ScalingDecision{Group: gateway.ScalingGroup(s.Group.String()), Instances: s.Instances, Ready: s.Now.Instances, Target: d.Target,
+func planned(s scaling.State, d scaling.Decision) operator.ScalingDecision {
+	out := operator.ScalingDecision{Group: operator.ScalingGroup(s.Group.String()), Instances: s.Instances, Ready: s.Now.Instances, Target: d.Target,
 		Load: s.Now.Load, Expected: s.Forecast.Load, Calendar: s.Forecast.By == scaling.ByCalendar, Latency: s.Now.Latency, Queue: s.Now.Queue}
 	for _, r := range d.Reasons {
-		out.Reasons = append(out.Reasons, gateway.ScalingReason{Code: r.Code, Message: r.Message})
+		out.Reasons = append(out.Reasons, operator.ScalingReason{Code: r.Code, Message: r.Message})
 	}
 	return out
 }

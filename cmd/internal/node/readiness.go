@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -72,7 +72,7 @@ func (n *Node) awaitTakeover(ctx context.Context) error {
 	defer cancel()
 	for wait.Err() == nil {
 		nodes, _ := (&operators{n}).Nodes(wait) // fails only when wait ends
-		if !slices.ContainsFunc(nodes, func(node gateway.ClusterNode) bool { return unanswered(&node) }) {
+		if !slices.ContainsFunc(nodes, func(node operator.ClusterNode) bool { return unanswered(&node) }) {
 			break
 		}
 		select {

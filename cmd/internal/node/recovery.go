@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/rewind"
-	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -114,7 +114,7 @@ func (n *Node) reportLosses(ctx context.Context, r *recovery) error {
 }
 
 // rewindProblems lists the reports that no operator has acknowledged.
-func (o *operators) rewindProblems(ctx context.Context) (problems []gateway.HealthProblem) {
+func (o *operators) rewindProblems(ctx context.Context) (problems []operator.HealthProblem) {
 	if !o.n.cfg.shared() {
 		return nil
 	}
@@ -124,14 +124,14 @@ func (o *operators) rewindProblems(ctx context.Context) (problems []gateway.Heal
 	for _, encoded := range stored {
 		var r rewind.Report
 		if json.Unmarshal(encoded, &r) == nil {
-			problems = append(problems, gateway.HealthProblem{Reason: gateway.HealthRewound, State: gateway.HealthDegraded, Node: r.Node,
+			problems = append(problems, operator.HealthProblem{Reason: operator.HealthRewound, State: operator.HealthDegraded, Node: r.Node,
 				Count: int64(r.Journals), Message: r.String() + " Clear this with granary cluster acknowledge-rewind."})
 		}
 	}
 	return problems
 }
 
-// AcknowledgeRewind implements gateway.Cluster.
+// AcknowledgeRewind implements operator.Cluster.
 func (o *operators) AcknowledgeRewind(ctx context.Context) (int64, error) {
 	return o.n.database.DeleteRewindReports(ctx)
 }

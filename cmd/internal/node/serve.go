@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"granary.dev/granary/cmd/internal/login"
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/tracing"
@@ -199,7 +199,7 @@ func (n *Node) issueDevTokens(life time.Duration) (tenant, operator auth.Token, 
 	if operator, err = n.auth.IssueOperator(auth.OperatorGrant{Subject: "dev", Life: life}); err != nil {
 		return "", "", err
 	}
-	tenant, err = n.auth.Issue(auth.Grant{Tenant: "dev", Subject: "dev", Roles: []string{gateway.RoleAdmin}, Life: life})
+	tenant, err = n.auth.Issue(auth.Grant{Tenant: "dev", Subject: "dev", Roles: []string{caller.RoleAdmin}, Life: life})
 	return tenant, operator, err
 }
 

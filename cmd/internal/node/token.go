@@ -7,8 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
 )
 
 // TokenCommand is `granary token`: credentials made with a signing key at hand.
@@ -61,7 +62,7 @@ documents.`,
 	f.StringVar(&flags.tenant, "tenant", "", "tenant that the token gives access to")
 	f.BoolVar(&flags.operator, "operator", false, "issue an operator token instead of a tenant token")
 	f.StringVar(&flags.subject, "subject", "operator", "user or service name, recorded in the audit log")
-	f.StringVar(&flags.role, "role", gateway.RoleViewer, "role: viewer, editor or admin")
+	f.StringVar(&flags.role, "role", caller.RoleViewer, "role: viewer, editor or admin")
 	f.StringArrayVar(&flags.groups, "group", nil, "`id` of a group that the subject is in (repeatable)")
 	f.DurationVar(&flags.life, "ttl", 24*time.Hour, "lifetime of the token")
 	return cmd
@@ -73,9 +74,9 @@ func (f *issueFlags) check(roleGiven bool) error {
 		return configErrorf("--key-file is required")
 	case f.operator && (f.tenant != "" || roleGiven):
 		return configErrorf("--operator cannot be combined with --tenant or --role")
-	case !f.operator && !gateway.ValidTenant(f.tenant):
+	case !f.operator && !rpc.ValidTenant(f.tenant):
 		return configErrorf("--tenant: %q must be 1 to 63 lower-case letters, digits and hyphens", f.tenant)
-	case !slices.Contains([]string{gateway.RoleViewer, gateway.RoleEditor, gateway.RoleAdmin}, f.role):
+	case !slices.Contains([]string{caller.RoleViewer, caller.RoleEditor, caller.RoleAdmin}, f.role):
 		return configErrorf("--role: %q must be viewer, editor or admin", f.role)
 	case f.life <= 0:
 		return configErrorf("--ttl must be positive")

@@ -9,7 +9,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -123,7 +123,7 @@ func some(names []string, more bool) string {
 func (t *tools) describe(ctx context.Context, list *mcp.ListToolsResult) (mcp.Result, error) {
 	about, err := t.contents(ctx)
 	if err != nil {
-		if p := inside.ProblemOf(err); p.Status == 404 || p.Status == 400 {
+		if p := inprocess.ProblemOf(err); p.Status == 404 || p.Status == 400 {
 			return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: t.Explain(ctx, err)}
 		}
 		return list, nil // the tools are as good without
@@ -147,7 +147,7 @@ func (t *tools) contents(ctx context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return "Knowledge base: " + inside.Sentence(described(r.GetKnowledgeBase())), nil
+		return "Knowledge base: " + inprocess.Sentence(described(r.GetKnowledgeBase())), nil
 	}
 	page, err := t.KnowledgeBases.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{PageSize: listedInTools})
 	if err != nil || len(page.GetKnowledgeBases()) == 0 {

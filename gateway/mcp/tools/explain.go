@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -23,8 +23,8 @@ func Explain(ctx context.Context, err error) string {
 	if m, ok := errors.AsType[mistake](err); ok {
 		return string(m)
 	}
-	p := inside.ProblemOf(err)
-	out := inside.Sentence(p.Message)
+	p := inprocess.ProblemOf(err)
+	out := inprocess.Sentence(p.Message)
 	switch {
 	case p.RetryAfter > 0:
 		return out + fmt.Sprintf(" Retry in %d seconds.", int(math.Ceil(p.RetryAfter.Seconds())))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -98,7 +98,7 @@ func inNames(path string) string {
 	var parts []string
 	for part := range strings.SplitSeq(path, "*") {
 		if part = strings.TrimSpace(part); part != "" {
-			has := inside.Quote("*" + part + "*")
+			has := inprocess.Quote("*" + part + "*")
 			parts = append(parts, "(name : "+has+" OR document : "+has+")")
 		}
 	}

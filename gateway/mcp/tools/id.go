@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -93,7 +93,7 @@ func link(console string, pages ...string) string {
 }
 
 func hitLink(ctx context.Context, hit *v1.Hit) string {
-	return link(inside.LinksFor(ctx, scopeOf(ctx).Server).Hit(hit), hit.GetSourceUrl(), hit.GetOrigin())
+	return link(inprocess.LinksFor(ctx, scopeOf(ctx).Server).Hit(hit), hit.GetSourceUrl(), hit.GetOrigin())
 }
 
 const titleChars = 200

@@ -8,7 +8,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -83,7 +83,7 @@ func notes(r *v1.SearchResponse) []string {
 		}
 	}
 	if r.GetFallbackUsed() != "" {
-		out = append(out, "The search used a fallback: "+inside.Sentence(r.GetMessage()))
+		out = append(out, "The search used a fallback: "+inprocess.Sentence(r.GetMessage()))
 	}
 	if n := r.GetOnTheWay().GetNotFound(); n > 0 {
 		out = append(out, fmt.Sprintf("%d documents are still being processed and are not searchable yet.", n))

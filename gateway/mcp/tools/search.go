@@ -10,7 +10,7 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -93,7 +93,7 @@ func failureNote(r *v1.SearchResponse) string {
 	var failed []string
 	for _, k := range r.GetKnowledgeBases() {
 		if k.GetErrorReason() != "" {
-			failed = append(failed, fmt.Sprintf("%s: %s", strings.TrimPrefix(k.GetKnowledgeBase(), "knowledgeBases/"), inside.Sentence(k.GetErrorMessage())))
+			failed = append(failed, fmt.Sprintf("%s: %s", strings.TrimPrefix(k.GetKnowledgeBase(), "knowledgeBases/"), inprocess.Sentence(k.GetErrorMessage())))
 		}
 	}
 	if len(failed) == 0 {
@@ -129,7 +129,7 @@ func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, err
 	}
 	d := doc.GetDocument()
 	out := fetchOut{ID: in.ID, Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document), Text: part.text,
-		URL: link(inside.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
+		URL: link(inprocess.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()), d.GetSourceUrl(), d.GetOrigin()), Metadata: map[string]string{}}
 	for key, value := range d.GetMetadata() {
 		out.Metadata[key] = clip.Runes(value, valueChars)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -84,7 +84,7 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, err)
 		return
 	}
-	c := reply{relay: relay, text: &text{hits: relay.First.GetFound().GetHits(), links: inside.LinksFor(r.Context(), inside.BaseURL(s.publicURL, r))},
+	c := reply{relay: relay, text: &text{hits: relay.First.GetFound().GetHits(), links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
 		head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
 	if in.Stream {
 		c.stream(in.StreamOptions.IncludeUsage)

@@ -7,16 +7,16 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Door serves the routes. publicURL is that of the gateway.
-func Door(publicURL string) inside.Door {
-	return inside.Door{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
+// Adapter serves the routes. publicURL is that of the gateway.
+func Adapter(publicURL string) inprocess.Adapter {
+	return inprocess.Adapter{Protocol: "openai", Routes: func(api *connect.Client) map[string]http.Handler {
 		s := server{api: conversation.NewAPI(api), kbs: granaryv1connect.NewKnowledgeBaseServiceClient(api), publicURL: publicURL}
 		return map[string]http.Handler{
 			"GET /v1/models":            http.HandlerFunc(s.models),

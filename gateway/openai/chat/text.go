@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/conversation"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -44,7 +44,7 @@ type place struct {
 
 // text makes one text of an answer. Sources have numbers in the order in which they are named.
 type text struct {
-	links   inside.Links
+	links   inprocess.Links
 	hits    []*v1.Hit
 	numbers map[int32]int
 	sources []source

@@ -13,16 +13,16 @@ import (
 	"connectrpc.com/connect/v2"
 	"github.com/google/uuid"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai"
 	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Door serves the route.
-func Door() inside.Door {
-	return inside.Door{Protocol: "openai", Routes: func(client *connect.Client) map[string]http.Handler {
+// Adapter serves the route.
+func Adapter() inprocess.Adapter {
+	return inprocess.Adapter{Protocol: "openai", Routes: func(client *connect.Client) map[string]http.Handler {
 		return map[string]http.Handler{"POST /v1/responses": server{conversation.NewAPI(client)}}
 	}}
 }

@@ -9,7 +9,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
-	"granary.dev/granary/gateway/inside"
+	"granary.dev/granary/gateway/inprocess"
 )
 
 // The types of errors.
@@ -47,8 +47,8 @@ func ErrorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	p := inside.ProblemOf(err)
-	e := &Error{Status: p.Status, Code: p.Reason, Message: inside.Sentence(p.Message), Param: p.Field, RetryAfter: p.RetryAfter}
+	p := inprocess.ProblemOf(err)
+	e := &Error{Status: p.Status, Code: p.Reason, Message: inprocess.Sentence(p.Message), Param: p.Field, RetryAfter: p.RetryAfter}
 	if p.Reason == "UPLOAD_TOO_LARGE" {
 		e.Status = http.StatusRequestEntityTooLarge
 	}

@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/dify"
+	"granary.dev/granary/gateway/inprocess"
+	"granary.dev/granary/gateway/mcp"
+	"granary.dev/granary/gateway/openai"
+	"granary.dev/granary/gateway/openai/chat"
+	"granary.dev/granary/gateway/openai/responses"
+	"granary.dev/granary/gateway/scopedtoken"
+)
+
+// adapters are the other protocols that this server speaks. Their calls go through the API, as
+// their callers' own.
+func (g *Gateway) adapters() []inprocess.Adapter {
+	adapters := []inprocess.Adapter{
+		dify.Adapter(),
+		openai.Adapter(),
+		chat.Adapter(g.cfg.PublicURL),
+		responses.Adapter(),
+		mcp.Adapter(mcp.Config{Version: g.cfg.Version, PublicURL: g.cfg.PublicURL, OriginAllowed: g.originAllowed,
+			Issuers: g.cfg.Issuers, Scopes: g.cfg.Scopes, Logger: g.log}),
+	}
+	for i, adapter := range adapters {
+		adapters[i] = g.withCitationTokens(adapter)
+	}
+	return adapters
+}
+
+// AdapterRoutes lists the patterns that other protocols serve, so that tests of access control miss none.
+func AdapterRoutes() (patterns []string) {
+	for _, adapter := range new(Gateway).adapters() {
+		patterns = slices.AppendSeq(patterns, maps.Keys(adapter.Routes(new(connect.Client))))
+	}
+	slices.Sort(patterns)
+	return patterns
+}
+
+// withCitationTokens makes an adapter cite the viewer when its caller holds a scoped token, which cannot open the console.
+func (g *Gateway) withCitationTokens(adapter inprocess.Adapter) inprocess.Adapter {
+	return inprocess.Adapter{Protocol: adapter.Protocol, Routes: func(api *connect.Client) map[string]http.Handler {
+		routes := adapter.Routes(api)
+		for pattern, next := range routes {
+			routes[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if token, _ := caller.BearerToken(r.Header.Get("Authorization")); strings.HasPrefix(token, scopedtoken.Prefix) {
+					r = r.WithContext(inprocess.WithCitationTokens(r.Context(), func(document string) string { return g.auth.CitationToken(token, document) }))
+				}
+				next.ServeHTTP(w, r)
+			})
+		}
+		return routes
+	}}
+}

@@ -1,0 +1,60 @@
+package gateway_test
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// pathValue is a part of a route that stands for anything.
+var pathValue = regexp.MustCompile(`\{[a-z.]+\}`)
+
+// B1: no route of another protocol tells a caller without a good credential anything but that.
+// What is right for each credential and each row is tested with a whole node.
+func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
+	w := start(t)
+	client := httpClient(t, false)
+	patterns := w.gateway.AdapterPatterns()
+	if len(patterns) < 30 {
+		t.Fatalf("only %d routes: %v", len(patterns), patterns)
+	}
+	for _, pattern := range patterns {
+		method, path, ok := strings.Cut(pattern, " ")
+		if !ok {
+			method, path = http.MethodPost, pattern
+		}
+		if strings.HasPrefix(path, "/.well-known/") { // tells where to get a credential
+			continue
+		}
+		path = pathValue.ReplaceAllString(strings.TrimSuffix(path, "{$}"), "anything")
+		for _, credential := range []string{"", "Bearer nonsense", "Basic YWRhOnB3", "Bearer " + w.operatorToken()} {
+			for _, body := range []string{"", "{}", `{"query":"x","name":"x","file_id":"x"}`} {
+				if method == http.MethodGet && body != "" {
+					continue
+				}
+				req, err := http.NewRequestWithContext(t.Context(), method, w.url+path, strings.NewReader(body))
+				if err != nil {
+					t.Fatal(err)
+				}
+				req.Header.Set("Content-Type", "application/json")
+				if credential != "" {
+					req.Header.Set("Authorization", credential)
+				}
+				res, err := client.Do(req)
+				if err != nil {
+					t.Fatal(err)
+				}
+				text, err := io.ReadAll(res.Body)
+				_ = res.Body.Close()
+				if err != nil || res.StatusCode != http.StatusUnauthorized {
+					t.Errorf("%s %s %s with %.15q: %d %s %v", method, path, body, credential, res.StatusCode, text, err)
+				}
+			}
+		}
+	}
+	if asked := w.grains.all(); len(asked) != 0 {
+		t.Errorf("grains were asked: %v", asked)
+	}
+}

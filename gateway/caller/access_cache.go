@@ -1,0 +1,318 @@
+package caller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// AuditScope is the part of the audit of who has a tenant's name now: what operators do to
+// it, it sees. When the tenant cannot be asked it is the first one's.
+func (auth *Authenticator) AuditScope(ctx context.Context, tenant string) string {
+	if !rpc.ValidTenant(tenant) {
+		return tenant
+	}
+	t, err := auth.lookupAccess(context.WithoutCancel(ctx), accessKey{tenant: tenant, subject: operatorSubject})
+	if err != nil || t.access.GetSince() == nil {
+		return tenant
+	}
+	return journal.AuditScope(tenant, t.access.GetSince().AsTime())
+}
+
+// isSearch tells whether a procedure is a search, which may be answered while its tenant cannot
+// be asked who may call.
+func isSearch(procedure string) bool {
+	return procedure == granaryv1connect.SearchServiceSearchProcedure || procedure == granaryv1connect.SearchServiceExplainSearchProcedure
+}
+
+// What a gateway knows of its callers' standing: the state of their tenant, what
+// is bound to them, and their keys. It is the tenant's grain that knows; what it
+// said is used for less than a second, counted from when it was asked, so that a
+// revocation or a suspension is in force on every node within one. Who cannot be
+// asked about does not get in: what was good a second ago may be revoked.
+const (
+	AccessTTL        = 900 * time.Millisecond
+	accessRefreshAge = 400 * time.Millisecond // older ones are asked for again while they are used
+	accessTimeout    = 2 * time.Second        // longest wait for the tenant's grain
+	accessAttempts   = 5                      // how often a call asks when answers come too late to be used
+	accessRetryDelay = time.Second            // how long a tenant that could not be asked is not asked again
+	accessIdleTime   = 10 * time.Minute       // who has not called for as long is forgotten first
+	maxCachedCallers = 1 << 16                // callers remembered
+)
+
+// accessKey names a credential inside its tenant: the subject of a token that was
+// verified, or a key whose id a server made. What anybody can make up is not asked
+// about, so no flood of it wakes a grain or drives out who is remembered.
+type accessKey struct {
+	tenant, key, subject string
+	principals           string // instead of a credential: whose groups are wanted, see [Gateway.expand]
+}
+
+// cacheKey names the credential of a principal; for a scoped token, its parent.
+func (p Principal) cacheKey() accessKey {
+	if p.KeyID != "" {
+		return accessKey{tenant: p.Tenant, key: p.KeyID}
+	}
+	if p.Scoped {
+		return accessKey{tenant: p.Tenant, subject: p.Claims.GetParentSubject()}
+	}
+	return accessKey{tenant: p.Tenant, subject: p.Subject}
+}
+
+// accessCache remembers callers. Safe for concurrent use.
+type accessCache struct {
+	mu      sync.Mutex
+	entries map[accessKey]*accessEntry
+}
+
+// accessEntry is one caller.
+type accessEntry struct {
+	mu          sync.Mutex
+	refreshing  chan struct{} // closed when the question under way is answered; nil when there is none
+	access      *nodev1.Access
+	checkedAt   time.Time // when access was asked for
+	failed      time.Time // when the tenant could last not be asked
+	err         error
+	exemptUntil time.Time // when all calls that are not counted may be made again
+	calls       Account   // counts the tenant's calls, at hand; nil when nothing is counted
+}
+
+// accessResult is what is known of a caller.
+type accessResult struct {
+	access    *nodev1.Access // nil when the tenant never said anything
+	checkedAt time.Time      // when it was asked for that
+	fresh     bool           // false when it could not be asked: access is an older answer
+	calls     Account        // counts the tenant's calls; nil when nothing is counted
+}
+
+// takeExempt takes a call that is not counted, if the caller has one.
+func (s *accessEntry) takeExempt(now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.exemptUntil.Before(now) {
+		s.exemptUntil = now
+	}
+	if s.exemptUntil.Sub(now) > (uncountedBurst-1)*uncountedEvery {
+		return false
+	}
+	s.exemptUntil = s.exemptUntil.Add(uncountedEvery)
+	return true
+}
+
+func (s *accessCache) entry(id accessKey, now time.Time) *accessEntry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.entries == nil {
+		s.entries = make(map[accessKey]*accessEntry)
+	}
+	e := s.entries[id]
+	if e == nil {
+		if len(s.entries) >= maxCachedCallers {
+			s.evict(now)
+		}
+		e = &accessEntry{}
+		s.entries[id] = e
+	}
+	return e
+}
+
+// evict makes room: those who have not called for long go, and when that is too
+// few, some others.
+func (s *accessCache) evict(now time.Time) {
+	for id, e := range s.entries {
+		e.mu.Lock()
+		old := e.refreshing == nil && elapsed(e.checkedAt, now) > accessIdleTime
+		e.mu.Unlock()
+		if old || len(s.entries) > maxCachedCallers*3/4 {
+			delete(s.entries, id)
+		}
+	}
+}
+
+// elapsed is how long ago something was, by the clock that tells more: Go's own stands
+// still while the machine is suspended, and the other may be set back.
+func elapsed(then, now time.Time) time.Duration {
+	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
+}
+
+// lookupAccess tells what a tenant says of a caller. An answer that took so long that it is
+// old when it comes is asked for again: the first question is often the one that wakes the
+// tenant, and on a machine that is short of time a later one may be quicker.
+func (auth *Authenticator) lookupAccess(ctx context.Context, id accessKey) (t accessResult, err error) {
+	e := auth.cache.entry(id, auth.now())
+	for range accessAttempts {
+		if t, err = auth.lookupOnce(ctx, id, e); t.fresh || err != nil {
+			break
+		}
+	}
+	return t, err
+}
+
+func (auth *Authenticator) lookupOnce(ctx context.Context, id accessKey, e *accessEntry) (t accessResult, err error) {
+	now := auth.now()
+	e.mu.Lock()
+	if m := auth.cfg.Meters; m != nil && (e.calls == nil || e.calls.Ended()) {
+		e.calls = m.Account(id.tenant, tenant.MeterCalls)
+	}
+	t.calls = e.calls
+	age := elapsed(e.checkedAt, now)
+	switch {
+	case e.access != nil && age < AccessTTL:
+		if age > accessRefreshAge && e.refreshing == nil {
+			auth.refreshAccess(id, e)
+		}
+		t.access, t.checkedAt, t.fresh = e.access, e.checkedAt, true
+		e.mu.Unlock()
+		return t, nil
+	case elapsed(e.failed, now) < accessRetryDelay:
+		t.access, err = e.access, e.err
+		e.mu.Unlock()
+		return t, err
+	}
+	if e.refreshing == nil {
+		auth.refreshAccess(id, e)
+	}
+	asking := e.refreshing
+	e.mu.Unlock()
+	select {
+	case <-asking:
+	case <-ctx.Done():
+		return accessResult{}, ctx.Err()
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	t.access, t.checkedAt, t.fresh = e.access, e.checkedAt, e.err == nil && elapsed(e.checkedAt, auth.now()) < AccessTTL
+	return t, e.err
+}
+
+// refreshAccess asks beside the call, with e locked.
+func (auth *Authenticator) refreshAccess(id accessKey, e *accessEntry) {
+	done := make(chan struct{})
+	e.refreshing = done
+	sent := auth.now()
+	auth.background.Go(func() {
+		ctx, cancel := context.WithTimeout(auth.base, cmp.Or(auth.cfg.AccessTimeout, accessTimeout))
+		defer cancel()
+		a, err := auth.fetchAccess(ctx, id)
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.refreshing, e.err = nil, err; err == nil {
+			e.access, e.checkedAt = a, sent
+		} else {
+			e.failed = auth.now()
+		}
+		close(done)
+	})
+}
+
+func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*nodev1.Access, error) {
+	var principals []string
+	if id.principals != "" {
+		principals = strings.Split(id.principals, principalSeparator)
+	}
+	answer, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
+		Header:    &nodev1.Header{Tenant: id.tenant, Principal: systemSubject, Internal: true},
+		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{KeyId: id.key, Subject: id.subject, Principals: principals}}})
+	if err != nil {
+		return nil, err
+	}
+	reply, ok := answer.(*nodev1.TenantReply)
+	switch {
+	case ok && reply.GetError() != nil:
+		return nil, rpc.DomainError(reply.GetError())
+	case !ok || reply.GetAccess() == nil:
+		return nil, rpc.ErrReply
+	}
+	return reply.GetAccess(), nil
+}
+
+// Unreachable is what callers hear of a tenant that cannot be asked.
+func Unreachable() error {
+	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Permissions cannot be checked right now. Retry later.").After(time.Second)
+}
+
+// admitToken completes what a verified token says by what its tenant says. A tenant
+// that cannot be asked lets nobody in, for it may have been suspended, or the role taken:
+// but for a search that may be stale, by the token's own roles. The knowledge base
+// answers that when the store is away, in which time nothing can be taken either.
+func (auth *Authenticator) admitToken(ctx context.Context, spec connect.Spec, p Principal) (Principal, error) {
+	t, err := auth.lookupAccess(ctx, accessKey{tenant: p.Tenant, subject: p.Subject})
+	if err != nil && ctx.Err() != nil {
+		return p, ctx.Err()
+	}
+	if p.Unverified = !t.fresh; p.Unverified {
+		auth.log.DebugContext(ctx, "failed to load the caller's permissions from the tenant", slog.String("tenant", p.Tenant), slog.Any("error", err))
+		if !isSearch(spec.Procedure) {
+			return p, Unreachable()
+		}
+	}
+	p.Grants, p.calls = tokenGrants(p), t.calls
+	a := t.access
+	if a == nil {
+		return p, nil
+	}
+	p.noteTenant(a, t.checkedAt)
+	if err := auth.admitTenant(a); err != nil {
+		return p, err
+	}
+	if t.fresh {
+		p.Grants = append(p.Grants, boundGrants(p, a)...)
+	}
+	return p, nil
+}
+
+// noteTenant notes what a tenant tells of itself, and when it was asked.
+func (p *Principal) noteTenant(a *nodev1.Access, asked time.Time) {
+	p.checkedAt, p.hasGroups = asked, a.GetHasGroups()
+	if s := a.GetSince(); s != nil {
+		p.TenantSince = s.AsTime()
+	}
+}
+
+// boundGrants is what is bound to a token's subject: inside its workspace, if the
+// token names one.
+func boundGrants(p Principal, a *nodev1.Access) []tenant.Grant {
+	var grants []tenant.Grant
+	for _, b := range accessGrants(a) {
+		if p.Workspace != "" {
+			if b.Workspace != "" && b.Workspace != p.Workspace {
+				continue
+			}
+			b.Workspace = p.Workspace
+		}
+		grants = append(grants, b)
+	}
+	return grants
+}
+
+func accessGrants(a *nodev1.Access) []tenant.Grant {
+	grants := make([]tenant.Grant, len(a.GetGrants()))
+	for i, g := range a.GetGrants() {
+		grants[i] = tenant.Grant{Role: tenant.Role(g.GetRole()), Workspace: g.GetWorkspace(), KnowledgeBase: g.GetKnowledgeBase(), AllDocuments: g.GetAllDocuments()}
+	}
+	return grants
+}
+
+// errUnknownTenant stays in the log.
+var errUnknownTenant = withCause(CauseTenant, errors.New("the tenant does not exist, and tenants are not created on first use"))
+
+// admitTenant refuses the users of a tenant that is not active.
+func (auth *Authenticator) admitTenant(a *nodev1.Access) error {
+	if a.GetUnknownTenant() && auth.cfg.RefuseUnknownTenants {
+		return errUnknownTenant
+	}
+	return tenant.State(a.GetState()).Admits()
+}

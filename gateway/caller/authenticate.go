@@ -1,0 +1,221 @@
+package caller
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/scopedtoken"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// MaxTokenBytes bounds what is hashed and parsed for somebody not known yet.
+const MaxTokenBytes = 8 << 10
+
+var (
+	errNoCredential = withCause(CauseMissing, errors.New("no Authorization header"))
+	errNoBearer     = withCause(CauseMalformed, errors.New("the Authorization header is not a single bearer token"))
+	errExpired      = withCause(CauseTime, errors.New("the credential has expired"))
+	errNoOperators  = causedError{errors.New("operator authentication is not configured"), CauseOther, "operators_not_configured"}
+)
+
+// BearerToken returns the token of an Authorization header: scheme Bearer in any
+// case, one token of RFC 6750's characters, at most 8 KiB.
+func BearerToken(header string) (string, bool) {
+	if len(header) > MaxTokenBytes+len("Bearer ") {
+		return "", false
+	}
+	scheme, token, ok := strings.Cut(header, " ")
+	token = strings.Trim(token, " ")
+	if !ok || !strings.EqualFold(scheme, "Bearer") || token == "" {
+		return "", false
+	}
+	for i := range len(token) {
+		c := token[i]
+		switch {
+		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', strings.IndexByte("-._~+/=", c) >= 0:
+		default:
+			return "", false
+		}
+	}
+	return token, true
+}
+
+// Unauthenticated says one thing for every way a credential can be wrong, so
+// that trying tokens teaches nothing.
+func Unauthenticated() *kb.Error {
+	return kb.Errorf(kb.CodeUnauthenticated, kb.ReasonUnauthenticated,
+		"A valid token or API key is required. Send it in the header Authorization: Bearer TOKEN.")
+}
+
+// credentialKind is one kind of credential: how its token is verified, and whether its
+// holder may use a method.
+type credentialKind struct {
+	// verify notes who it is in the call and tells when the credential ends.
+	verify func(ctx context.Context, spec connect.Spec, token string, c *Call) (time.Time, error)
+	may    func(c *Call, need permission) bool
+	// count counts the call, whatever becomes of it from here; nil: it is not limited.
+	count func(ctx context.Context, info *connect.CallInfo) error
+}
+
+// Authenticate admits principals of tenants, and nobody else.
+func (auth *Authenticator) Authenticate(next connect.ServerFunc) connect.ServerFunc {
+	return auth.admit(next, credentialKind{
+		verify: auth.verifyPrincipal,
+		may:    func(c *Call, need permission) bool { return c.Principal.may(need) },
+		count:  auth.countCall,
+	})
+}
+
+// AuthenticateOperator admits operators, and nobody else.
+func (auth *Authenticator) AuthenticateOperator(next connect.ServerFunc) connect.ServerFunc {
+	return auth.admit(next, credentialKind{
+		verify: auth.verifyOperator,
+		may: func(c *Call, need permission) bool {
+			return need.scope == scopeCluster && slices.Contains(c.Operator.Roles, need.role)
+		},
+	})
+}
+
+// admit finds out who calls and checks the method's role. What has an end of its own, such
+// as an upload, is judged when it begins; a watch, which has none, ends with the credential.
+func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
+		info, ok := connect.CallInfoForServerContext(ctx)
+		if !ok {
+			return errors.New("gateway: call without call info")
+		}
+		expires, err := auth.identify(ctx, spec, info.RequestHeader().Values("Authorization"), who)
+		if err != nil {
+			if kb.Is(err, kb.ReasonUnauthenticated) {
+				info.ResponseHeader().Set("WWW-Authenticate", `Bearer realm="granary"`)
+			}
+			return err
+		}
+		if err := confine(FromContext(ctx), info); err != nil {
+			return err
+		}
+		if who.count != nil {
+			if err := who.count(ctx, info); err != nil {
+				return err
+			}
+		}
+		if spec.Schema != nil { // a method this server has
+			if err := who.authorize(FromContext(ctx), spec.Procedure); err != nil {
+				return err
+			}
+		}
+		if !expires.IsZero() && spec.Procedure == granaryv1connect.EventServiceWatchEventsProcedure {
+			expired := Unauthenticated() // one value for the whole life of the context
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadlineCause(ctx, expires, expired)
+			defer cancel()
+			defer func() {
+				if errors.Is(context.Cause(ctx), expired) {
+					FromContext(ctx).AuthFailure = authFailure(errExpired)
+				}
+			}()
+		}
+		return rpc.PreferCause(ctx, next(ctx, spec, stream))
+	}
+}
+
+func (auth *Authenticator) identify(ctx context.Context, spec connect.Spec, headers []string, who credentialKind) (time.Time, error) {
+	if len(headers) == 0 {
+		return time.Time{}, auth.rejectCredential(ctx, errNoCredential)
+	}
+	token, ok := BearerToken(headers[0])
+	if !ok || len(headers) != 1 {
+		return time.Time{}, auth.rejectCredential(ctx, errNoBearer)
+	}
+	expires, err := who.verify(ctx, spec, token, FromContext(ctx))
+	if err == nil && !expires.IsZero() && !auth.now().Before(expires) {
+		err = errExpired
+	}
+	if err == nil || ctx.Err() != nil || IsUnavailable(err) || IsLockedOut(err) {
+		return expires, err
+	}
+	auth.log.DebugContext(ctx, "credential refused", slog.String("request_id", FromContext(ctx).RequestID), slog.Any("error", err))
+	return time.Time{}, auth.rejectCredential(ctx, err)
+}
+
+func (auth *Authenticator) verifyPrincipal(ctx context.Context, spec connect.Spec, token string, c *Call) (time.Time, error) {
+	p, err := auth.principal(ctx, spec, token)
+	if err == nil && !p.Valid() {
+		err = errors.New("the token has an invalid tenant or subject")
+	}
+	if err == nil {
+		err = auth.resolveGroups(ctx, &p)
+	}
+	if err == nil || IsLockedOut(err) { // who it is, is proven; the record of the call says so
+		c.Principal = p
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	return p.Expires, nil
+}
+
+// principal is who holds a token or an API key, and what they may do.
+func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, token string) (Principal, error) {
+	if strings.HasPrefix(token, apikey.Prefix) {
+		k, err := auth.readKey(token)
+		if err != nil {
+			return Principal{}, err
+		}
+		return auth.admitKey(ctx, k)
+	}
+	if strings.HasPrefix(token, scopedtoken.Prefix) {
+		return auth.admitScoped(ctx, token)
+	}
+	p, err := auth.cfg.Verifier.Verify(ctx, token)
+	if err != nil || !p.Valid() {
+		return p, err
+	}
+	return auth.admitToken(ctx, spec, p)
+}
+
+func (auth *Authenticator) verifyOperator(ctx context.Context, _ connect.Spec, token string, c *Call) (time.Time, error) {
+	if auth.cfg.Operators == nil {
+		return time.Time{}, errNoOperators
+	}
+	o, err := auth.cfg.Operators.VerifyOperator(ctx, token)
+	if err == nil && !o.Valid() {
+		err = errors.New("the operator token has an invalid subject")
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	c.Operator = o
+	return o.Expires, nil
+}
+
+func (who credentialKind) authorize(c *Call, procedure string) error {
+	need, ok := permissions[procedure]
+	if !ok {
+		return errors.New("gateway: no permission is set for " + procedure)
+	}
+	if !who.may(c, need) {
+		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "This request requires the %s role.", need.role).
+			With("required_role", need.role)
+	}
+	return nil
+}
+
+// IsLockedOut tells the refusals of good credentials of a tenant that is not active.
+func IsLockedOut(err error) bool {
+	return kb.Is(err, kb.ReasonTenantSuspended) || kb.Is(err, kb.ReasonTenantDeleted)
+}
+
+func IsUnavailable(err error) bool {
+	e, ok := errors.AsType[*kb.Error](err)
+	return ok && e.Code == kb.CodeUnavailable
+}

@@ -1,0 +1,134 @@
+package caller
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Kinds of credentials, as the audit has them.
+const (
+	CredentialToken    = "token"
+	CredentialAPIKey   = "api_key"
+	CredentialScoped   = "scoped_token"
+	CredentialOperator = "operator"
+)
+
+// WithCall returns a context that carries c.
+func WithCall(ctx context.Context, c *Call) context.Context {
+	return context.WithValue(ctx, callKey{}, c)
+}
+
+const headerIdempotencyKey = "Idempotency-Key"
+
+// NewHeader tells the grain who asks. The tenant is the credential's; no message of
+// a client is looked at here (B1).
+func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
+	c := FromContext(ctx)
+	if !c.Principal.Valid() {
+		return nil, errors.New("gateway: call without a principal")
+	}
+	h := &nodev1.Header{
+		Tenant: c.Principal.Tenant, Principal: c.Principal.Subject, Roles: c.Principal.Roles, RequestId: c.RequestID,
+		Remote: c.Remote, Unproven: c.Principal.Unverified,
+		Grants: grantProtos(c.Principal.Grants), ScopedCaller: c.Principal.scopedCaller(),
+		Reader: c.Principal.Reader,
+	}
+	if info, ok := connect.CallInfoForServerContext(ctx); ok {
+		h.RequiredRole = permissions[info.Spec.Procedure].role
+	}
+	return h, completeHeader(ctx, h, key)
+}
+
+// completeHeader adds how long the caller waits and, for what changes something, the key
+// that makes a repetition safe.
+func completeHeader(ctx context.Context, h *nodev1.Header, key string) error {
+	if end, ok := ctx.Deadline(); ok {
+		left := time.Until(end)
+		if left <= 0 {
+			return context.DeadlineExceeded
+		}
+		h.Remaining = durationpb.New(left)
+	}
+	info, ok := connect.CallInfoForServerContext(ctx)
+	if !ok {
+		return errors.New("gateway: call without call info")
+	}
+	if info.Spec.IdempotencyLevel == connect.IdempotencyNoSideEffects {
+		return nil
+	}
+	key, err := idempotencyKey(info.RequestHeader().Values(headerIdempotencyKey), key)
+	if err != nil {
+		return err
+	}
+	if key != "" {
+		h.Method, h.IdempotencyKey = strings.TrimPrefix(info.Spec.Procedure, "/"), key
+	}
+	return nil
+}
+
+// idempotencyKey takes the key from the header or the request_id field; both may
+// be there when they agree.
+func idempotencyKey(headers []string, field string) (string, error) {
+	if len(headers) == 0 {
+		return field, nil
+	}
+	key := headers[0]
+	if len(headers) > 1 || key == "" || len(key) > 128 {
+		return "", rpc.Invalid(kb.ReasonRequestInvalid, "", "The %s header must be a single key of 1 to 128 characters.", headerIdempotencyKey)
+	}
+	for i := range len(key) {
+		if key[i] < ' ' || key[i] > '~' {
+			return "", rpc.Invalid(kb.ReasonRequestInvalid, "", "The %s header must contain only printable ASCII characters.", headerIdempotencyKey)
+		}
+	}
+	if field != "" && field != key {
+		return "", rpc.Invalid(kb.ReasonRequestInvalid, "request_id", "The request_id field and the %s header must match.", headerIdempotencyKey)
+	}
+	return key, nil
+}
+
+// Call is what is known of the RPC being served. One goroutine at a time uses it.
+type Call struct {
+	RequestID string
+	Principal Principal // of the tenants' API
+	Operator  Operator  // of the operators' API
+	Remote    string    // address of the client
+	Revision  int64     // of the knowledge base, from the last reply of its grain
+	Bypass    string    // how the call bypassed access rules, for the audit log; see NoteBypass
+
+	AsUser *v1.EndUser // applies to operations that have no as_user of their own
+
+	FailedTargets map[string]*kb.Error // of a search in several knowledge bases, by name; for the audit log
+
+	AuthFailure string // why the credential was rejected; for the log, never for the caller
+}
+
+type callKey struct{}
+
+// FromContext returns the call of ctx; an empty one when there is none.
+func FromContext(ctx context.Context) *Call {
+	if c, ok := ctx.Value(callKey{}).(*Call); ok {
+		return c
+	}
+	return &Call{}
+}
+
+// NewOperatorHeader tells a grain of any tenant that an operator asks.
+func NewOperatorHeader(ctx context.Context, tenant, key string) (*nodev1.Header, error) {
+	c := FromContext(ctx)
+	if !c.Operator.Valid() {
+		return nil, errors.New("gateway: call without an operator")
+	}
+	h := &nodev1.Header{Tenant: tenant, Principal: operatorSubject + c.Operator.Subject, RequestId: c.RequestID, Remote: c.Remote, Internal: true}
+	return h, completeHeader(ctx, h, key)
+}

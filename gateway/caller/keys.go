@@ -1,0 +1,138 @@
+package caller
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// systemSubject is the cluster itself; no credential has it.
+const systemSubject = "system"
+
+var (
+	errKey = withCause(CauseKey, errors.New("unknown API key"))
+	// errRevoked is a key whose id a server issued, and which its tenant no longer has.
+	errRevoked = causedError{errors.New("the API key was revoked"), CauseKey, "revoked_api_key"}
+)
+
+// readKey reads an API key. One with a wrong checksum, or an id that no server made,
+// is refused without a question to anybody.
+func (auth *Authenticator) readKey(text string) (apikey.Key, error) {
+	if len(auth.cfg.KeyPepper) < MinPepper {
+		return apikey.Key{}, errKey
+	}
+	k, err := apikey.Parse(text)
+	if err != nil {
+		return k, withCause(CauseMalformed, err)
+	}
+	if !k.Issued(auth.cfg.KeyPepper) {
+		return k, errKey
+	}
+	return k, nil
+}
+
+// NewKey generates the text of an API key.
+func (auth *Authenticator) NewKey(tenant string) (apikey.Key, error) {
+	if len(auth.cfg.KeyPepper) < MinPepper {
+		return apikey.Key{}, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "API keys are not enabled on this server.")
+	}
+	return apikey.New(tenant, auth.cfg.KeyPepper)
+}
+
+// admitKey finds out who holds an API key. A tenant that cannot be asked lets nobody
+// in: a key may have been revoked.
+func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principal, error) {
+	t, err := auth.lookupAccess(ctx, accessKey{tenant: k.Tenant, key: k.ID})
+	a := t.access
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return Principal{}, ctx.Err()
+	case !t.fresh:
+		return Principal{}, Unreachable()
+	case a.GetKey() == nil:
+		return Principal{}, errRevoked
+	case !k.Matches(a.GetKey().GetMac(), auth.cfg.KeyPepper):
+		return Principal{}, errKey
+	}
+	p := Principal{Tenant: k.Tenant, Subject: a.GetKey().GetSubject(), Grants: accessGrants(a), KeyID: k.ID, calls: t.calls,
+		keyLimit: a.GetKey().GetCallsPerMinute()}
+	p.noteTenant(a, t.checkedAt)
+	if end := a.GetKey().GetExpireTime(); end != nil {
+		p.Expires = end.AsTime()
+	}
+	if err := auth.admitTenant(a); err != nil {
+		return p, err
+	}
+	if p.Expires.IsZero() || auth.now().Before(p.Expires) {
+		auth.keyUsage.record(auth, p, FromContext(ctx).Remote)
+	}
+	return p, nil
+}
+
+// keyUsage tells tenants when their keys are used: once a minute each, and those of a
+// moment together.
+type keyUsage struct {
+	mu       sync.Mutex
+	reported map[accessKey]time.Time
+	pending  map[string][]*nodev1.KeyUse // by tenant
+}
+
+const (
+	usageInterval   = time.Minute
+	usageBatchDelay = time.Second
+	maxUsageBatch   = 1000
+)
+
+func (u *keyUsage) record(auth *Authenticator, p Principal, remote string) {
+	id, now := accessKey{tenant: p.Tenant, key: p.KeyID}, auth.now()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if now.Sub(u.reported[id]) < usageInterval {
+		return
+	}
+	if u.reported == nil || len(u.reported) >= maxCachedCallers {
+		u.reported, u.pending = make(map[accessKey]time.Time), make(map[string][]*nodev1.KeyUse)
+	}
+	u.reported[id] = now
+	uses, gathering := u.pending[p.Tenant]
+	if len(uses) < maxUsageBatch {
+		u.pending[p.Tenant] = append(uses, &nodev1.KeyUse{KeyId: p.KeyID, Time: timestamppb.New(now), Remote: remote})
+	}
+	if !gathering {
+		auth.background.Go(func() {
+			_ = rpc.Sleep(auth.base, usageBatchDelay) // cut short by a shutdown, which waits for this
+			u.flush(auth, p.Tenant)
+		})
+	}
+}
+
+// flush sends what was gathered. Lost, it costs a minute of a last use.
+func (u *keyUsage) flush(auth *Authenticator, tenant string) {
+	u.mu.Lock()
+	uses := u.pending[tenant]
+	delete(u.pending, tenant)
+	u.mu.Unlock()
+	ctx, cancel := context.WithTimeout(auth.base, accessTimeout)
+	defer cancel()
+	if ctx.Err() != nil || len(uses) == 0 {
+		return
+	}
+	_, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, tenant, tenant, &nodev1.TenantCall{
+		Header:    &nodev1.Header{Tenant: tenant, Principal: systemSubject, Internal: true},
+		Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{Uses: uses}}})
+	if err != nil {
+		auth.log.DebugContext(ctx, "failed to record API key usage", slog.String("tenant", tenant), slog.Any("error", err))
+	}
+}
+
+// MinPepper is the least length of a pepper, in bytes.
+const MinPepper = 32

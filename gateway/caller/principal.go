@@ -1,0 +1,127 @@
+package caller
+
+import (
+	"context"
+	"strings"
+	"time"
+	"unicode"
+
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// Verifier tells who holds a token. Every error but a context's and a *kb.Error
+// of code UNAVAILABLE means that the token is not good; its text stays in the log.
+type Verifier interface {
+	Verify(ctx context.Context, token string) (Principal, error)
+}
+
+// OperatorVerifier tells which operator holds a token; errors are as those of
+// [Verifier]. A tenant's token is never good here, nor an operator's there.
+type OperatorVerifier interface {
+	VerifyOperator(ctx context.Context, token string) (Operator, error)
+}
+
+// Meters counts what is limited in windows of time.
+type Meters interface {
+	// Account finds what counts for a tenant. It costs a look-up; the account is kept.
+	Account(tenant string, m tenant.Meter) Account
+}
+
+// Account counts for one tenant.
+type Account interface {
+	// Take counts one. The error is a *kb.Error when the limit is reached or cannot be
+	// read, or the context's; what is known comes with it.
+	Take(ctx context.Context) (tenant.TokenState, error)
+	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
+	TakeForEndUser(ctx context.Context) (tenant.TokenState, error)
+	// Ended reports whether there is another account by now. This one still counts, slowly.
+	Ended() bool
+}
+
+// Roles of tenants' principals, weakest first; each may do what the ones before it may.
+const (
+	RoleViewer = "viewer"
+	RoleEditor = "editor"
+	RoleAdmin  = "admin"
+)
+
+// RoleOperator may see and steer the cluster. No principal of a tenant can have it.
+const RoleOperator = "operator"
+
+// Operator is who runs the cluster, as told by a verified credential. It belongs
+// to no tenant.
+type Operator struct {
+	Subject string
+	Roles   []string  // unknown ones grant nothing
+	Expires time.Time // zero = never
+}
+
+// Valid reports whether the subject is fit to record with.
+func (o Operator) Valid() bool { return ValidSubject(o.Subject) }
+
+// Principal is who asks, as told by a verified credential.
+type Principal struct {
+	Tenant    string
+	Subject   string
+	Roles     []string  // unknown ones grant nothing
+	Workspace string    // optional: the token is good in this workspace only
+	Expires   time.Time // no call begins after it, and a watch ends then; zero = never
+
+	// Grants say which role holds where. A verified token's are its roles, in its
+	// workspace if it names one, and what the tenant bound to its subject; an API
+	// key's are the key's.
+	Grants []tenant.Grant
+	KeyID  string // of the API key that was shown, or that created the scoped token; "" for an access token
+
+	User   string   // the end user that the credential acts for; empty if none
+	Groups []string // the user's groups, as the credential states them
+	Scoped bool     // the credential is a scoped token, which never sees all documents
+	// GroupsIncomplete means that the token has groups that it does not list. See [kb.Reader].
+	GroupsIncomplete bool
+
+	Reader    *nodev1.Reader // the user or key with all its groups; see [Gateway.resolveGroups]
+	hasGroups bool           // the tenant has a group directory, or roles that are bound to groups
+
+	calls      Account // counts the tenant's calls; nil when it is not at hand
+	Unverified bool    // a token whose tenant could not be asked
+
+	Claims   *nodev1.ScopedTokenClaims // of a scoped token
+	keyLimit int32                     // calls per minute of the API key; 0: no limit
+
+	checkedAt   time.Time // when the tenant was asked for what it says of the caller
+	TenantSince time.Time // when a former tenant of the same name was erased; zero: there was none
+}
+
+// Beginnings of subjects that no token may have: an API key's, and an operator's as
+// a tenant's journal names it.
+const (
+	keySubject      = "key:"
+	operatorSubject = "operator:"
+)
+
+// IsReserved reports whether a subject is one that no token may have.
+func IsReserved(subject string) bool {
+	return subject == systemSubject || strings.HasPrefix(subject, keySubject) || strings.HasPrefix(subject, operatorSubject)
+}
+
+// Valid reports whether tenant and subject are fit to address and record with.
+// A token cannot take the name of an API key, nor anybody that of the cluster.
+func (p Principal) Valid() bool {
+	return rpc.ValidTenant(p.Tenant) && ValidSubject(p.Subject) &&
+		(!IsReserved(p.Subject) || p.KeyID != "" && p.Subject == keySubject+p.KeyID)
+}
+
+func ValidSubject(s string) bool {
+	if s == "" || len(s) > 256 {
+		return false
+	}
+	for _, r := range s {
+		// Nothing that cannot be seen, or turns round how a log reads.
+		if r == '\uFFFD' || unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,133 @@
+package caller
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The gateway says who reads, and the knowledge base enforces its access rules. See actors/kbgrain/restricted.go.
+
+// Reasons of successful calls in the audit log.
+const (
+	auditAllDocuments = "ALL_DOCUMENTS"
+	auditAsUser       = "AS_USER"
+)
+
+// principalSeparator joins principals in a [accessKey]. No principal contains a control character.
+const principalSeparator = "\x00"
+
+// principalsOf lists what a credential or a request states about a user.
+func principalsOf(user string, groups []string) []string {
+	out := make([]string, 0, 1+len(groups))
+	if user != "" {
+		out = append(out, kb.UserPrefix+user)
+	}
+	for _, group := range groups {
+		out = append(out, kb.GroupPrefix+group)
+	}
+	return out
+}
+
+// principals returns what the credential itself matches in access rules. A scoped token never acts as its key.
+func (p Principal) principals() []string {
+	switch {
+	case p.Scoped || p.User != "":
+		return principalsOf(p.User, p.Groups)
+	case p.KeyID != "":
+		return []string{kb.KeyPrefix + p.KeyID}
+	}
+	return principalsOf(p.Subject, p.Groups)
+}
+
+// SeesAllDocuments reports whether the principal bypasses the access rules of every knowledge base.
+func (p Principal) SeesAllDocuments() bool {
+	return !p.Scoped && tenant.SeesAllDocuments(p.Grants, "", "")
+}
+
+// expand adds the groups of the tenant's directory to a credential's principals. It also returns the tenant's answer, which
+// has the roles that are bound to the groups, or nil if the tenant has no groups.
+func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Reader, *nodev1.Access, error) {
+	// An id with a control character could pass for two, and no rule can name it.
+	principals := slices.DeleteFunc(p.principals(), func(s string) bool { return strings.Contains(s, principalSeparator) })
+	if !p.hasGroups || p.Unverified || len(principals) == 0 {
+		r := kb.NewReader(principals)
+		return &nodev1.Reader{Principals: r.Principals, Digest: r.Digest, GroupsIncomplete: p.Unverified}, nil, nil
+	}
+	t, err := auth.lookupAccess(ctx, accessKey{tenant: p.Tenant, principals: strings.Join(principals, principalSeparator)})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, nil, ctx.Err()
+	case !t.fresh || t.access.GetReader() == nil:
+		return nil, nil, Unreachable()
+	}
+	if t.checkedAt.Before(p.checkedAt) { // the older answer decides when to ask again
+		p.checkedAt = t.checkedAt
+	}
+	return t.access.GetReader(), t.access, nil
+}
+
+// resolveGroups completes a principal with its groups, and with the roles that they give to a token's subject.
+func (auth *Authenticator) resolveGroups(ctx context.Context, p *Principal) error {
+	reader, access, err := auth.expand(ctx, p)
+	if err != nil {
+		return err
+	}
+	if p.Reader = reader; p.GroupsIncomplete {
+		p.Reader = &nodev1.Reader{Principals: reader.GetPrincipals(), Digest: reader.GetDigest(), GroupsIncomplete: true}
+	}
+	if p.KeyID == "" && !p.Scoped && len(access.GetGrants()) > 0 {
+		p.Grants = slices.Concat(p.Grants, boundGrants(*p, access))
+	}
+	return nil
+}
+
+// PrepareAccess completes the header of a call that names another user. It refuses a call that involves access
+// rules while the knowledge base may be on a node of the previous release, which would ignore them.
+func (auth *Authenticator) PrepareAccess(ctx context.Context, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) error {
+	user := cmp.Or(asUserOf(msg), FromContext(ctx).AsUser)
+	hasRule := msg.GetAddDocument().GetSpec().GetAccess() != nil || msg.GetAddDraftSource().GetSpec().GetAccess() != nil
+	if (hasRule || user != nil) && !auth.cfg.Upgraded() {
+		return kb.UpgradeUnfinished()
+	}
+	if user == nil {
+		return nil
+	}
+	principals := principalsOf(user.GetUser(), user.GetGroups())
+	if len(principals) == 0 {
+		h.AsUser = &nodev1.Reader{}
+		return nil
+	}
+	// The answer is not cached: the caller chooses the user, and may just have changed their groups.
+	a, err := auth.fetchAccess(ctx, accessKey{tenant: h.GetTenant(), principals: strings.Join(principals, principalSeparator)})
+	if h.AsUser = a.GetReader(); err == nil && h.GetAsUser() == nil {
+		return rpc.ErrReply
+	}
+	return err
+}
+
+func asUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
+	return cmp.Or(searchUserOf(msg), msg.GetExplainAccess().GetAsUser())
+}
+
+// searchUserOf returns the user on whose behalf a call reads the index, or nil.
+func searchUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
+	return cmp.Or(msg.GetSearch().GetAsUser(), msg.GetSuggest().GetAsUser(), msg.GetListFacets().GetRequest().GetAsUser())
+}
+
+// NoteBypass records for the audit log that a call used the permission to see all documents.
+func (c *Call) NoteBypass(msg *nodev1.KnowledgeBaseCall, reply *nodev1.KnowledgeBaseReply) {
+	switch user := searchUserOf(msg); {
+	case user != nil:
+		c.Bypass = strings.TrimSpace(auditAsUser + " " + user.GetUser())
+	case reply.GetUsedAllDocuments():
+		c.Bypass = auditAllDocuments
+	}
+}

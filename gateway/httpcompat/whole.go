@@ -1,0 +1,111 @@
+package httpcompat
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+)
+
+// Over HTTP/1.1, net/http sends an answer of a few kilobytes in three writes: a buffer full, the
+// rest, and the end of the chunks. Each wakes the client. Here such answers leave in one.
+const (
+	leastWhole = 2 << 10 // smaller ones do anyway
+	mostWhole  = 128 << 10
+)
+
+// Listener lets the connections of l that have no TLS send answers whole. Their server needs
+// [ConnContext].
+func Listener(l net.Listener) net.Listener { return listener{l} }
+
+type listener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if tcp, ok := c.(*net.TCPConn); ok {
+		return &conn{TCPConn: tcp}, err
+	}
+	return c, err
+}
+
+// conn holds back what is written while an answer is made. With HTTP/1.1 only the goroutine
+// that serves the request writes.
+type conn struct {
+	*net.TCPConn
+	held *bytes.Buffer // nil: nothing is held back
+}
+
+var heldBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// Write implements net.Conn.
+func (c *conn) Write(p []byte) (int, error) {
+	if c.held != nil {
+		return c.held.Write(p)
+	}
+	return c.TCPConn.Write(p)
+}
+
+type connKey struct{}
+
+// ConnContext is for http.Server.
+func ConnContext(ctx context.Context, c net.Conn) context.Context {
+	if own, ok := c.(*conn); ok {
+		return context.WithValue(ctx, connKey{}, own)
+	}
+	return ctx
+}
+
+// whole serves a unary method by the Connect protocol, whose handler writes its answer at once.
+func whole(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	c, ok := r.Context().Value(connKey{}).(*conn)
+	if !ok || r.ProtoMajor != 1 {
+		next.ServeHTTP(w, r)
+		return
+	}
+	a := &wholeAnswer{ResponseWriter: w, conn: c}
+	defer a.send()
+	next.ServeHTTP(a, r)
+}
+
+type wholeAnswer struct {
+	http.ResponseWriter
+	conn  *conn
+	begun bool
+}
+
+// Unwrap is for http.ResponseController.
+func (a *wholeAnswer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+
+// WriteHeader implements http.ResponseWriter.
+func (a *wholeAnswer) WriteHeader(status int) {
+	a.begun = true
+	a.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (a *wholeAnswer) Write(p []byte) (int, error) {
+	if !a.begun && len(p) >= leastWhole && len(p) <= mostWhole {
+		a.Header().Set("Content-Length", strconv.Itoa(len(p)))
+		a.conn.held = heldBuffers.Get().(*bytes.Buffer) //nolint:forcetypeassert // nothing else is in it
+	}
+	a.begun = true
+	return a.ResponseWriter.Write(p)
+}
+
+// send writes what was held back. A connection that did not take all of it is of no more use.
+func (a *wholeAnswer) send() {
+	held := a.conn.held
+	if held == nil {
+		return
+	}
+	_ = http.NewResponseController(a.ResponseWriter).Flush() // into held
+	a.conn.held = nil
+	if _, err := held.WriteTo(a.conn); err != nil {
+		_ = a.conn.Close()
+	}
+	held.Reset()
+	heldBuffers.Put(held)
+}

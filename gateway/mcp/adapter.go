@@ -1,0 +1,113 @@
+package mcp
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+
+	"connectrpc.com/connect/v2"
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"granary.dev/granary/gateway/inprocess"
+	"granary.dev/granary/gateway/mcp/tools"
+	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+const maxBody = 1 << 20
+
+// Config is what the protocol needs beside the API.
+type Config struct {
+	Version   string
+	PublicURL string // as of the gateway
+	// OriginAllowed tells whether pages of a web origin may call.
+	OriginAllowed func(origin string) bool
+	// Issuers are the authorization servers whose tokens are good, and Scopes what clients
+	// should ask them for.
+	Issuers, Scopes []string
+	Logger          *slog.Logger
+}
+
+type adapter struct {
+	Config
+	access granaryv1connect.AccessServiceClient
+	served http.Handler
+}
+
+// Adapter serves /mcp, /mcp/ID and what clients read to log in.
+func Adapter(cfg Config) inprocess.Adapter {
+	return inprocess.Adapter{Protocol: "mcp", Routes: func(api *connect.Client) map[string]http.Handler {
+		t := tools.Config{KnowledgeBases: granaryv1connect.NewKnowledgeBaseServiceClient(api), Documents: granaryv1connect.NewDocumentServiceClient(api),
+			Searches: granaryv1connect.NewSearchServiceClient(api), Version: cfg.Version, Logger: cfg.Logger}
+		routes := map[string]http.Handler{"GET /.well-known/oauth-protected-resource": http.HandlerFunc(cfg.metadata),
+			"GET /.well-known/oauth-protected-resource/mcp": http.HandlerFunc(cfg.metadata), "GET /.well-known/oauth-protected-resource/mcp/{kb}": http.HandlerFunc(cfg.metadata)}
+		for path, one := range map[string]bool{"/mcp": false, "/mcp/{kb}": true} {
+			server := sync.OnceValue(func() *sdk.Server { // its schemas are over half of the gateway's startup time
+				s := tools.NewServer(t, one)
+				s.AddReceivingMiddleware(traced)
+				return s
+			})
+			routes[path] = &adapter{cfg, granaryv1connect.NewAccessServiceClient(api), sdk.NewStreamableHTTPHandler(
+				func(*http.Request) *sdk.Server { return server() }, &sdk.StreamableHTTPOptions{
+					Stateless:                    true, // else the newest version of the protocol is refused
+					JSONResponse:                 true,
+					PropagateRequestCancellation: true,
+					MaxRequestBodyBytes:          maxBody,
+					// It would refuse what a proxy on this machine passes on. What it is against, pages
+					// that reach a server by a name of their own, have no credential.
+					DisableLocalhostProtection: true,
+				})}
+			routes[path+"/{$}"] = routes[path] // some clients append a slash
+		}
+		return routes
+	}}
+}
+
+// ServeHTTP implements http.Handler.
+func (d *adapter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if origin := r.Header.Get("Origin"); origin != "" && origin != d.PublicURL && !d.OriginAllowed(origin) {
+		http.Error(w, "The origin "+origin+" is not allowed (CORS). Add it to allowed_origins in the server configuration.", http.StatusForbidden)
+		return
+	}
+	if r.URL.Query().Has("access_token") {
+		d.challenge(w, r, `error="invalid_request"`)
+		http.Error(w, "Do not send tokens in the URL, where they end up in logs. Use the header Authorization: Bearer TOKEN.", http.StatusBadRequest)
+		return
+	}
+	if _, err := d.access.WhoAmI(r.Context(), &v1.WhoAmIRequest{}); err != nil {
+		d.refuse(w, r, inprocess.ProblemOf(err))
+		return
+	}
+	// There are no sessions and no streams to go on with, whatever a client remembers, and
+	// each answer is JSON, whatever it would accept.
+	r.Header.Del("Mcp-Session-Id")
+	r.Header.Del("Last-Event-Id")
+	r.Header.Set("Accept", "application/json, text/event-stream")
+	ctx := tools.Within(r.Context(), tools.Scope{KnowledgeBase: r.PathValue("kb"), Server: inprocess.BaseURL(d.PublicURL, r)})
+	d.served.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// refuse says in the way of OAuth that a credential is not good, or not enough.
+func (d *adapter) refuse(w http.ResponseWriter, r *http.Request, p inprocess.Problem) {
+	switch {
+	case p.Status == http.StatusUnauthorized:
+		d.challenge(w, r, "")
+	case p.Reason == kb.ReasonPermission:
+		d.challenge(w, r, `error="insufficient_scope"`)
+	}
+	http.Error(w, p.Message, p.Status)
+}
+
+// traced takes over the trace that a request belongs to, which it names in its body.
+func traced(next sdk.MethodHandler) sdk.MethodHandler {
+	return func(ctx context.Context, method string, req sdk.Request) (sdk.Result, error) {
+		if sdk.HasParams(req) {
+			if parent, ok := req.GetParams().GetMeta()["traceparent"].(string); ok {
+				ctx = inprocess.WithTrace(ctx, parent)
+			}
+		}
+		return next(ctx, method, req)
+	}
+}

@@ -1,0 +1,91 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// TakeRequestID takes the key of a request out of it: what is asked is the same with and without.
+func TakeRequestID(requestID *string) string {
+	key := *requestID
+	*requestID = ""
+	return key
+}
+
+// DomainError is the error of a grain's reply.
+func DomainError(e *nodev1.Error) *kb.Error {
+	out := &kb.Error{
+		Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
+		Metadata: e.GetMetadata(), RetryAfter: e.GetRetryAfter().AsDuration(),
+	}
+	for _, f := range e.GetFields() {
+		out.Fields = append(out.Fields, kb.FieldViolation{Field: f.GetField(), Description: f.GetDescription()})
+	}
+	return out
+}
+
+// ErrReply is a reply that does not fit the operation: a bug, or nodes of versions
+// that do not go together.
+var ErrReply = errors.New("gateway: unexpected reply type from grain")
+
+// Result returns v, the expected result in a grain's reply, or the error of [Check].
+func Result[T any](v *T, err error) (*T, error) {
+	if err = Check(v, err); err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+// Check returns the error of a call to a grain, or an internal error if the reply lacks the expected result v.
+func Check[T any](v *T, err error) error {
+	if err == nil && v == nil {
+		return ErrReply
+	}
+	return err
+}
+
+// Kinds of grains.
+const (
+	KindKnowledgeBase = "kb"     // id: the knowledge base's id
+	KindTenant        = "tenant" // id: the tenant
+)
+
+// Grains delivers a message to a grain, wherever it lives, and brings its reply.
+// An error is a *kb.Error or a context's error and tells of the delivery: what
+// the grain itself answers, refusals too, is in the reply.
+type Grains interface {
+	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
+}
+
+// A stream rides out an owner's move, which takes seconds, and gives up
+// after patience: a client that knows is better off than one that hopes.
+const (
+	RetryTimeout = 30 * time.Second
+	MinBackoff   = 50 * time.Millisecond
+	MaxBackoff   = 2 * time.Second
+)
+
+// IsTransient reports whether a read that failed so may succeed a little later.
+func IsTransient(err error) bool {
+	if e, ok := errors.AsType[*kb.Error](err); ok {
+		return e.Code == kb.CodeUnavailable || e.Code == kb.CodeDeadlineExceeded || e.Reason == kb.ReasonBusy
+	}
+	return errors.Is(err, context.DeadlineExceeded)
+}
+
+func Sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,70 @@
+package rpc
+
+import (
+	"strings"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// Parts of resource names.
+const (
+	TenantsPrefix        = "tenants/"
+	WorkspacesPrefix     = "workspaces/"
+	ApiKeysPrefix        = "apiKeys/"
+	FilesPrefix          = "files/"
+	KnowledgeBasesPrefix = "knowledgeBases/"
+	DocumentsInfix       = "/documents/"
+)
+
+// Names are checked several times in each call, which regular expressions would make a
+// thirtieth of all work on it.
+
+// ValidTenant reports whether id may name a tenant: 1..63 lower-case letters,
+// digits and hyphens, no hyphen at either end.
+func ValidTenant(id string) bool {
+	for i := range len(id) {
+		switch c := id[i]; {
+		case c >= 'a' && c <= 'z', c >= '0' && c <= '9', c == '-' && i > 0 && i < len(id)-1:
+		default:
+			return false
+		}
+	}
+	return id != "" && len(id) <= 63
+}
+
+// ValidKnowledgeBase reports whether id may name a knowledge base. The rule is that of tenants.
+func ValidKnowledgeBase(id string) bool { return ValidTenant(id) }
+
+// IsRecordable reports whether the name of a resource may be recorded: one of ids, no free text.
+func IsRecordable(name string) bool {
+	for i := range len(name) {
+		switch c := name[i]; {
+		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', i > 0 && strings.IndexByte("/._#-", c) >= 0:
+		default:
+			return false
+		}
+	}
+	return name != "" && len(name) <= 256
+}
+
+// ParseKnowledgeBase reads "knowledgeBases/handbook" or "handbook" and gives the
+// id and the full name. field is where the client wrote it.
+func ParseKnowledgeBase(field, name string) (id, full string, err error) {
+	id = strings.TrimPrefix(name, KnowledgeBasesPrefix)
+	if !ValidKnowledgeBase(id) {
+		return "", "", Invalid(kb.ReasonRequestInvalid, field,
+			"A knowledge base name must be knowledgeBases/{id} or just the id: 1 to 63 lower-case letters, digits and hyphens.")
+	}
+	return id, KnowledgeBasesPrefix + id, nil
+}
+
+// DocumentOwner gives the id of the knowledge base in knowledgeBases/{kb}/documents/{doc}.
+func DocumentOwner(field, name string) (string, error) {
+	rest, ok := strings.CutPrefix(name, KnowledgeBasesPrefix)
+	owner, doc, found := strings.Cut(rest, DocumentsInfix)
+	if !ok || !found || doc == "" || !ValidKnowledgeBase(owner) {
+		return "", Invalid(kb.ReasonRequestInvalid, field,
+			"A document name must have the form knowledgeBases/{knowledge base}/documents/{document}.")
+	}
+	return owner, nil
+}

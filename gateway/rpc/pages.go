@@ -1,0 +1,39 @@
+package rpc
+
+import (
+	"encoding/base64"
+	"strings"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// DefaultPage is the size of a page if the request sets none.
+const DefaultPage = 50
+
+func PageLimit(asked int32) int {
+	if asked <= 0 {
+		return DefaultPage
+	}
+	return int(asked)
+}
+
+// PageToken is a page token: where a list goes on, and which list. It is "" at the end.
+func PageToken(after string, list ...string) string {
+	if after == "" {
+		return ""
+	}
+	return base64.RawURLEncoding.EncodeToString([]byte(strings.Join(append(list, after), "\x00")))
+}
+
+// ParsePageToken reads a page token of the same list.
+func ParsePageToken(token string, list ...string) (string, error) {
+	if token == "" {
+		return "", nil
+	}
+	raw, err := base64.RawURLEncoding.DecodeString(token)
+	after, ok := strings.CutPrefix(string(raw), strings.Join(list, "\x00")+"\x00")
+	if err != nil || !ok || after == "" {
+		return "", Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+	}
+	return after, nil
+}

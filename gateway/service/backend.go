@@ -1,0 +1,27 @@
+package service
+
+import (
+	"log/slog"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/tracing"
+)
+
+// Backend is what the handlers of all services share. The gateway's Config documents each field.
+type Backend struct {
+	Auth      *caller.Authenticator
+	Grains    rpc.Grains
+	Blobs     Blobs
+	FileStore Files
+	UploadKey caller.Secret
+	MaxUpload int64
+	Upgraded  func() bool
+	Full      func() bool
+	Tracer    *tracing.Tracer
+	Log       *slog.Logger
+	// Validate checks a message as if it were a request.
+	Validate func(proto.Message) error
+}

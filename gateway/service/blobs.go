@@ -1,0 +1,99 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"time"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// CleanupTime bounds the deletion of a blob after its request is answered.
+const CleanupTime = 5 * time.Second
+
+// StoreBlob streams body into a new blob of the caller's tenant.
+func (b *Backend) StoreBlob(ctx context.Context, body io.Reader) (journal.BlobInfo, error) {
+	w, err := b.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
+	if err != nil {
+		return journal.BlobInfo{}, err
+	}
+	defer w.Abort()
+	if _, err := io.Copy(w, body); err != nil {
+		return journal.BlobInfo{}, err
+	}
+	return w.Commit(ctx)
+}
+
+// DeleteBlobs is a courtesy to the disk: what it misses is collected within a day.
+func (b *Backend) DeleteBlobs(ctx context.Context, ids ...string) {
+	if len(ids) == 0 {
+		return
+	}
+	c := caller.FromContext(ctx)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), CleanupTime)
+	defer cancel()
+	var failed []error
+	for _, id := range ids {
+		failed = append(failed, b.Blobs.DeleteBlob(ctx, c.Principal.Tenant, id))
+	}
+	if err := errors.Join(failed...); err != nil {
+		b.Log.WarnContext(ctx, "failed to delete blobs; garbage collection will remove them", slog.String("request_id", c.RequestID), slog.Any("error", err))
+	}
+}
+
+// Blobs keeps the bytes of documents until a grain claims them;
+// [journal.BlobStore] satisfies it.
+type Blobs interface {
+	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
+	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
+	DeleteBlob(ctx context.Context, tenant, id string) error
+	// ClaimedBlobs lists, of an identity with a tenant only, what nobody has claimed.
+	ClaimedBlobs(ctx context.Context, id journal.Identity, after string, limit int) ([]string, error)
+}
+
+// Files reads the files of tenants; [journal.FileStore] satisfies it.
+type Files interface {
+	// Files reads files by their ids; unknown ones are left out.
+	Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error)
+	ListFiles(ctx context.Context, tenant string, q journal.FileQuery) ([]journal.File, error)
+}
+
+const (
+	// QuotaCheckBytes is how much of an upload travels before anybody asks for room: a document
+	// that is there already may be sent again, and small ones are decided when they are here.
+	QuotaCheckBytes = 1 << 20
+	// QuotaCheckTimeout bounds the question. Without an answer the upload goes on: whether there
+	// is room is decided when it is whole.
+	QuotaCheckTimeout = 3 * time.Second
+)
+
+// CheckTenantQuota asks the tenant, for an upload whose knowledge base is not named yet.
+func (b *Backend) CheckTenantQuota(ctx context.Context, size int64) error {
+	if size < QuotaCheckBytes {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, QuotaCheckTimeout)
+	defer cancel()
+	_, err := b.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CheckStorage{CheckStorage: &nodev1.CheckStorage{Bytes: size}}}, "")
+	return KeepRejection(err)
+}
+
+// KeepRejection passes on that there is no room, or nothing that could have any.
+func KeepRejection(err error) error {
+	if IsRejected(err) && !kb.Is(err, kb.ReasonUnknownOperation) {
+		return err
+	}
+	return nil
+}
+
+// SizeLimit is what a document or a file of a tenant may have.
+func (b *Backend) SizeLimit(t *v1.TenantLimits) int64 {
+	return min(b.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes)) // nodes of the first release do not tell
+}

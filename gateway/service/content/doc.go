@@ -1,0 +1,3 @@
+// Package content implements the RPCs on knowledge bases and what they contain: documents, files, drafts,
+// connectors, access rules and events.
+package content

@@ -1,0 +1,196 @@
+package content
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// documents serves granary.v1.DocumentService; adding documents is in add.go,
+// upload.go and append.go.
+type documents struct{ *service.Backend }
+
+// GetDocument implements the service.
+func (s documents) GetDocument(ctx context.Context, req *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
+	out, err := s.document(ctx, req.GetName(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	return &v1.GetDocumentResponse{Document: out}, nil
+}
+
+// ListDocuments implements the service.
+func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error) {
+	id, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
+	if err != nil {
+		return nil, err
+	}
+	req.Parent = full
+	if err := s.RequireUpgradeFor(req.GetFilter(), req.GetOrderBy()); err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDocuments() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetDocuments(), nil
+}
+
+// DeleteDocument implements the service.
+func (s documents) DeleteDocument(ctx context.Context, req *v1.DeleteDocumentRequest) (*emptypb.Empty, error) {
+	owner, err := rpc.DocumentOwner("name", req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	key := req.GetRequestId()
+	req.RequestId = ""
+	reply, err := s.AskKnowledgeBase(ctx, owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDone() == nil {
+		return nil, rpc.ErrReply
+	}
+	return &emptypb.Empty{}, nil
+}
+
+// UpdateDocument implements the service.
+func (s documents) UpdateDocument(ctx context.Context, req *v1.UpdateDocumentRequest) (*v1.UpdateDocumentResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	owner, err := rpc.DocumentOwner("document.name", req.GetDocument().GetName())
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.documentOf(ctx, owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.UpdateDocumentResponse{Document: out}, nil
+}
+
+// BatchDeleteDocuments implements the service.
+func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDeleteDocumentsRequest) (*v1.BatchDeleteDocumentsResponse, error) {
+	id, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
+	if err != nil {
+		return nil, err
+	}
+	if err := allDocumentsOf(id, "names", req.GetNames()); err != nil {
+		return nil, err
+	}
+	key := req.GetRequestId()
+	req.Parent, req.RequestId = full, ""
+	reply, err := s.AskKnowledgeBase(ctx, id,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchDelete{BatchDelete: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDeleted() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetDeleted(), nil
+}
+
+// allDocumentsOf refuses names of what is no document of this knowledge base.
+func allDocumentsOf(id, field string, names []string) error {
+	for _, name := range names {
+		if owner, err := rpc.DocumentOwner(field, name); err != nil || owner != id {
+			return rpc.Invalid(kb.ReasonRequestInvalid, field, "%.256q is not a document in knowledgeBases/%s.", name, id)
+		}
+	}
+	return nil
+}
+
+// CancelDocument implements the service.
+func (s documents) CancelDocument(ctx context.Context, req *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.document(ctx, req.GetName(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CancelDocument{CancelDocument: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.CancelDocumentResponse{Document: out}, nil
+}
+
+// ReprocessDocument implements the service.
+func (s documents) ReprocessDocument(ctx context.Context, req *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.document(ctx, req.GetName(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{ReprocessDocument: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ReprocessDocumentResponse{Document: out}, nil
+}
+
+// ListChunks implements the service.
+func (s documents) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*v1.ListChunksResponse, error) {
+	owner, err := rpc.DocumentOwner("parent", req.GetParent())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetChunks() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetChunks(), nil
+}
+
+// GetDocumentText implements the service.
+func (s documents) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
+	owner, err := rpc.DocumentOwner("name", req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, owner,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetText{GetText: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetText() == nil {
+		return nil, rpc.ErrReply
+	}
+	if req.GetFormat() == v1.TextFormat_TEXT_FORMAT_MARKDOWN && reply.GetText().GetFormat() != req.GetFormat() {
+		return nil, kb.UpgradeUnfinished() // a node of an earlier release ignored the field
+	}
+	return reply.GetText(), nil
+}
+
+func (s documents) document(ctx context.Context, name string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.Document, error) {
+	owner, err := rpc.DocumentOwner("name", name)
+	if err != nil {
+		return nil, err
+	}
+	return s.documentOf(ctx, owner, msg, key)
+}
+
+// documentOf asks a knowledge base for what is answered with a document.
+func (s documents) documentOf(ctx context.Context, owner string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.Document, error) {
+	reply, err := s.AskKnowledgeBase(ctx, owner, msg, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDocument() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetDocument(), nil
+}

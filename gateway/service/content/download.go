@@ -1,0 +1,67 @@
+package content
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// DownloadDocument implements the service.
+func (s documents) DownloadDocument(ctx context.Context, req *v1.DownloadDocumentRequest, stream granaryv1connect.DocumentServiceDownloadDocumentServerStream) error {
+	owner, err := rpc.DocumentOwner("name", req.GetName())
+	if err != nil {
+		return err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_FindSource{FindSource: req}}, "")
+	if err != nil {
+		return err
+	}
+	source := reply.GetSource()
+	if source == nil {
+		return rpc.ErrReply
+	}
+	body, info, err := s.Blobs.OpenBlob(ctx, caller.FromContext(ctx).Principal.Tenant, source.GetBlob())
+	if err == nil {
+		defer func() { _ = body.Close() }()
+		err = sendPieces(ctx, body, func(piece []byte, first bool) error {
+			next := &v1.DownloadDocumentResponse{Data: piece}
+			if first {
+				next.Version, next.SizeBytes, next.MediaType = source.GetVersion(), info.Size, source.GetMediaType()
+			}
+			return stream.Send(next)
+		})
+	}
+	if errors.Is(err, journal.ErrNotFound) {
+		return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "The document was replaced or deleted during the request.")
+	}
+	return err
+}
+
+// sendPieces streams a body. An empty one has a first piece, too.
+func sendPieces(ctx context.Context, body io.Reader, send func(piece []byte, first bool) error) error {
+	rpc.ConnectionOf(ctx).Streaming()
+	for first := true; ; first = false {
+		// Another one for each message: a client in this process copies it after it is sent.
+		piece := make([]byte, rpc.PieceBytes)
+		n, err := io.ReadFull(body, piece)
+		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			return err
+		}
+		if n > 0 || first {
+			if err := rpc.ConnectionOf(ctx).Send(func() error { return send(piece[:n], first) }); err != nil {
+				return err
+			}
+		}
+		if err != nil { // the end
+			return nil
+		}
+	}
+}

@@ -1,0 +1,282 @@
+package content
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// Files serves granary.v1.FileService. What changes files the tenant's grain decides; they are
+// read from the store, which has them as they were committed.
+type Files struct{ documents }
+
+// storedFiles is how many files are read at a time, for a list.
+const storedFiles = 500
+
+// fileProto is a file as clients see it.
+func fileProto(f tenant.File) *v1.File {
+	out := &v1.File{Name: rpc.FilesPrefix + f.ID, DisplayName: f.Name, Purpose: f.Purpose, MediaType: f.MediaType, SizeBytes: f.Size, Sha256: f.SHA256,
+		CreateTime: timestamppb.New(f.Created), Creator: f.By}
+	if !f.ExpireAt.IsZero() {
+		out.ExpireTime = timestamppb.New(f.ExpireAt)
+	}
+	return out
+}
+
+// CreateFile implements the service.
+func (s Files) CreateFile(ctx context.Context, req *v1.CreateFileRequest) (*v1.CreateFileResponse, error) {
+	if len(req.GetUploadTokens()) > 0 && len(req.GetData()) > 0 {
+		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "data", "Set either inline bytes or uploads for a file, not both.")
+	}
+	if len(req.GetUploadTokens()) == 0 {
+		blob, err := s.StoreBlob(ctx, strings.NewReader(string(req.GetData())))
+		if err != nil {
+			return nil, err
+		}
+		f, err := s.keep(ctx, req.GetSpec(), blob)
+		return &v1.CreateFileResponse{File: f}, err
+	}
+	var parts []uploadPart
+	var used []string
+	for _, token := range req.GetUploadTokens() {
+		upload, err := s.uploads().open(caller.FromContext(ctx).Principal, token, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		parts, used = append(parts, upload.Parts...), append(used, upload.ids()...)
+	}
+	size := uploadToken{Parts: parts}.size()
+	if _, err := s.checkSize(ctx, size); err != nil {
+		return nil, err
+	}
+	if err := s.CheckTenantQuota(ctx, size); err != nil {
+		return nil, err
+	}
+	body := &partsReader{ctx: ctx, blobs: s.Blobs, tenant: caller.FromContext(ctx).Principal.Tenant, parts: parts}
+	defer func() { _ = body.Close() }()
+	blob, err := s.StoreBlob(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	f, err := s.keep(ctx, req.GetSpec(), blob)
+	if err != nil {
+		return nil, err
+	}
+	if h, err := caller.NewHeader(ctx, req.GetSpec().GetRequestId()); err == nil && h.GetIdempotencyKey() == "" {
+		s.DeleteBlobs(ctx, used...) // of a keyed request they may be asked for again
+	}
+	return &v1.CreateFileResponse{File: f}, nil
+}
+
+// UploadFile implements the service. Whoever learns last what the file is for may say it last.
+func (s Files) UploadFile(ctx context.Context, stream granaryv1connect.FileServiceUploadFileServerStream) (*v1.UploadFileResponse, error) {
+	var spec *v1.FileSpec
+	blob, err := s.receiveFile(ctx, func() ([]byte, error) {
+		msg, err := stream.Receive()
+		if err == nil && msg.GetSpec() != nil {
+			if spec != nil {
+				return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "An upload must have exactly one spec message. All other messages must be data.")
+			}
+			spec = msg.GetSpec()
+		}
+		return msg.GetData(), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if spec == nil {
+		s.DeleteBlobs(ctx, blob.ID)
+		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "The upload ended without a spec message.")
+	}
+	f, err := s.keep(ctx, spec, blob)
+	return &v1.UploadFileResponse{File: f}, err
+}
+
+// UploadPart implements the service. The part is an unclaimed blob, and the token all there is
+// of it, as with AppendUpload.
+func (s Files) UploadPart(ctx context.Context, stream granaryv1connect.FileServiceUploadPartServerStream) (*v1.UploadPartResponse, error) {
+	blob, err := s.receiveFile(ctx, func() ([]byte, error) {
+		msg, err := stream.Receive()
+		return msg.GetData(), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	upload := s.uploads().start(caller.FromContext(ctx).Principal, time.Now())
+	upload.Parts = []uploadPart{newPart(blob)}
+	token, err := s.uploads().seal(upload)
+	return &v1.UploadPartResponse{UploadToken: token, SizeBytes: blob.Size}, err
+}
+
+// receiveFile writes what a client sends into a blob, for as long as there is room.
+func (s Files) receiveFile(ctx context.Context, next func() ([]byte, error)) (journal.BlobInfo, error) {
+	asked := int64(service.QuotaCheckBytes)
+	return s.receive(ctx, next, func(ctx context.Context, size int64) error {
+		if size < asked {
+			return nil
+		}
+		asked = 2 * size
+		return s.CheckTenantQuota(ctx, size)
+	})
+}
+
+// keep has the tenant keep a stored blob as a file.
+func (s Files) keep(ctx context.Context, spec *v1.FileSpec, blob journal.BlobInfo) (*v1.File, error) {
+	// After a long upload the question itself is an ordinary one.
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	key := rpc.TakeRequestID(&spec.RequestId)
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
+		Spec: spec, Source: &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256}}}}, key)
+	if service.IsRejected(err) {
+		s.DeleteBlobs(ctx, blob.ID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	f, err := tenant.ReadFile(reply.GetFile())
+	if err != nil {
+		return nil, rpc.ErrReply
+	}
+	return fileProto(f), nil
+}
+
+// Find finds a file that the caller may view.
+func (s Files) Find(ctx context.Context, name string) (tenant.File, error) {
+	id := strings.TrimPrefix(name, rpc.FilesPrefix)
+	list, err := s.read(ctx, func(tenant string) ([]journal.File, error) { return s.FileStore.Files(ctx, tenant, []string{id}) })
+	if err == nil && len(list) == 0 {
+		err = tenant.NoFile(id)
+	}
+	if err != nil {
+		return tenant.File{}, err
+	}
+	return list[0], nil
+}
+
+// read gives of stored files those that the caller may view, and whose time is not over.
+func (s Files) read(ctx context.Context, from func(tenant string) ([]journal.File, error)) ([]tenant.File, error) {
+	if s.FileStore == nil {
+		return nil, nil
+	}
+	p := caller.FromContext(ctx).Principal
+	rows, err := from(p.Tenant)
+	var out []tenant.File
+	for _, row := range rows {
+		f, broken := tenant.ReadFile(row.Data)
+		if broken != nil {
+			return nil, broken
+		}
+		if f.Unexpired(time.Now()) && f.Allows(p.Subject, p.Grants, tenant.RoleViewer) {
+			out = append(out, f)
+		}
+	}
+	return out, err
+}
+
+// GetFile implements the service.
+func (s Files) GetFile(ctx context.Context, req *v1.GetFileRequest) (*v1.GetFileResponse, error) {
+	f, err := s.Find(ctx, req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return &v1.GetFileResponse{File: fileProto(f)}, nil
+}
+
+// ListFiles implements the service.
+func (s Files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.ListFilesResponse, error) {
+	after := strings.TrimPrefix(req.GetAfter(), rpc.FilesPrefix)
+	if t := req.GetPageToken(); t != "" {
+		id, err := base64.RawURLEncoding.DecodeString(t)
+		if err != nil || len(id) < 2 || id[0] != 'f' {
+			return nil, rpc.Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+		}
+		after = string(id[1:])
+	}
+	size := int(req.GetPageSize())
+	if size == 0 {
+		size = 50
+	}
+	out := &v1.ListFilesResponse{}
+	q := journal.FileQuery{After: after, Backward: req.GetOrder() == v1.ListOrder_LIST_ORDER_NEWEST_FIRST, Limit: storedFiles}
+	for more := true; more; {
+		list, err := s.read(ctx, func(tenant string) ([]journal.File, error) {
+			rows, err := s.FileStore.ListFiles(ctx, tenant, q)
+			if more = len(rows) == q.Limit; len(rows) > 0 {
+				q.After = rows[len(rows)-1].ID
+			}
+			return rows, err
+		})
+		if err != nil {
+			return nil, err
+		}
+		more = more && s.FileStore != nil
+		for _, f := range list {
+			if req.GetPurpose() != "" && f.Purpose != req.GetPurpose() {
+				continue
+			}
+			if n := len(out.GetFiles()); n == size {
+				last := strings.TrimPrefix(out.GetFiles()[n-1].GetName(), rpc.FilesPrefix)
+				out.NextPageToken = base64.RawURLEncoding.EncodeToString([]byte("f" + last))
+				return out, nil
+			}
+			out.Files = append(out.Files, fileProto(f))
+		}
+	}
+	return out, nil
+}
+
+// DownloadFile implements the service.
+func (s Files) DownloadFile(ctx context.Context, req *v1.DownloadFileRequest, stream granaryv1connect.FileServiceDownloadFileServerStream) error {
+	f, err := s.Find(ctx, req.GetName())
+	if err != nil {
+		return err
+	}
+	body, _, err := s.Blobs.OpenBlob(ctx, caller.FromContext(ctx).Principal.Tenant, f.Blob)
+	if err == nil {
+		defer func() { _ = body.Close() }()
+		err = sendPieces(ctx, body, func(piece []byte, first bool) error {
+			next := &v1.DownloadFileResponse{Data: piece}
+			if first {
+				next.File = fileProto(f)
+			}
+			return stream.Send(next)
+		})
+	}
+	if errors.Is(err, journal.ErrNotFound) {
+		return tenant.NoFile(f.ID) // deleted since it was looked up
+	}
+	return err
+}
+
+// DeleteFile implements the service.
+func (s Files) DeleteFile(ctx context.Context, req *v1.DeleteFileRequest) (*emptypb.Empty, error) {
+	key := rpc.TakeRequestID(&req.RequestId)
+	req.Name = rpc.FilesPrefix + strings.TrimPrefix(req.GetName(), rpc.FilesPrefix)
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDone() == nil {
+		return nil, rpc.ErrReply
+	}
+	return &emptypb.Empty{}, nil
+}
+
+// NewFiles returns the service, which exports and imports use too.
+func NewFiles(b *service.Backend) Files { return Files{documents{b}} }

@@ -1,0 +1,209 @@
+package content
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// knowledgeBases serves granary.v1.KnowledgeBaseService. The key of a changing
+// request travels in the header alone, so that a request means the same whether
+// its key came as a field or as a header.
+type knowledgeBases struct{ *service.Backend }
+
+// CreateKnowledgeBase implements the service.
+func (s knowledgeBases) CreateKnowledgeBase(ctx context.Context, req *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.knowledgeBase(ctx, req.GetKnowledgeBaseId(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.CreateKnowledgeBaseResponse{KnowledgeBase: out}, nil
+}
+
+// GetKnowledgeBase implements the service.
+func (s knowledgeBases) GetKnowledgeBase(ctx context.Context, req *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error) {
+	id, full, err := rpc.ParseKnowledgeBase("name", req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	req.Name = full
+	out, err := s.knowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	return &v1.GetKnowledgeBaseResponse{KnowledgeBase: out}, nil
+}
+
+// CheckKnowledgeBase implements the service.
+func (s knowledgeBases) CheckKnowledgeBase(ctx context.Context, req *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error) {
+	id, full, err := rpc.ParseKnowledgeBase("name", req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	req.Name = full
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetChecked() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetChecked(), nil
+}
+
+// ListKnowledgeBases implements the service.
+func (s knowledgeBases) ListKnowledgeBases(ctx context.Context, req *v1.ListKnowledgeBasesRequest) (*v1.ListKnowledgeBasesResponse, error) {
+	if req.GetFull() {
+		req.PageSize = min(req.GetPageSize(), fullPage) // 0 is fewer
+	}
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetList() == nil {
+		return nil, rpc.ErrReply
+	}
+	if req.GetFull() {
+		return reply.GetList(), s.fill(ctx, reply.GetList())
+	}
+	return reply.GetList(), nil
+}
+
+const (
+	fullPage = 100 // most entries of a page that tell all
+	fullAsks = 8   // knowledge bases that are asked at once
+)
+
+// fill asks each knowledge base of a list for all that is to be told of it. One that was
+// deleted meanwhile is left out.
+func (s knowledgeBases) fill(ctx context.Context, list *v1.ListKnowledgeBasesResponse) error {
+	all := list.GetKnowledgeBases()
+	errs := make([]error, len(all))
+	var asking sync.WaitGroup
+	free := make(chan struct{}, fullAsks)
+	for i, entry := range all {
+		free <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-free }()
+			c := *caller.FromContext(ctx) // of which each goroutine needs its own
+			got, err := s.GetKnowledgeBase(caller.WithCall(ctx, &c), &v1.GetKnowledgeBaseRequest{Name: entry.GetName()})
+			if all[i] = got.GetKnowledgeBase(); !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+				errs[i] = err
+			}
+		})
+	}
+	asking.Wait()
+	list.KnowledgeBases = slices.DeleteFunc(all, func(k *v1.KnowledgeBase) bool { return k == nil })
+	return errors.Join(errs...)
+}
+
+// UpdateKnowledgeBase implements the service.
+func (s knowledgeBases) UpdateKnowledgeBase(ctx context.Context, req *v1.UpdateKnowledgeBaseRequest) (*v1.UpdateKnowledgeBaseResponse, error) {
+	id, full, err := rpc.ParseKnowledgeBase("knowledge_base.name", req.GetKnowledgeBase().GetName())
+	if err != nil {
+		return nil, err
+	}
+	key := req.GetRequestId()
+	req.KnowledgeBase.Name, req.RequestId = full, ""
+	out, err := s.knowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.UpdateKnowledgeBaseResponse{KnowledgeBase: out}, nil
+}
+
+// DeleteKnowledgeBase implements the service.
+func (s knowledgeBases) DeleteKnowledgeBase(ctx context.Context, req *v1.DeleteKnowledgeBaseRequest) (*emptypb.Empty, error) {
+	id, full, err := rpc.ParseKnowledgeBase("name", req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	key := req.GetRequestId()
+	req.Name, req.RequestId = full, ""
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDone() == nil {
+		return nil, rpc.ErrReply
+	}
+	return &emptypb.Empty{}, nil
+}
+
+// RebuildKnowledgeBase implements the service.
+func (s knowledgeBases) RebuildKnowledgeBase(ctx context.Context, req *v1.RebuildKnowledgeBaseRequest) (*v1.RebuildKnowledgeBaseResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.RebuildKnowledgeBaseResponse{KnowledgeBase: out}, nil
+}
+
+// ControlRebuild implements the service.
+func (s knowledgeBases) ControlRebuild(ctx context.Context, req *v1.ControlRebuildRequest) (*v1.ControlRebuildResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{ControlRebuild: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ControlRebuildResponse{KnowledgeBase: out}, nil
+}
+
+// PromoteRebuild implements the service.
+func (s knowledgeBases) PromoteRebuild(ctx context.Context, req *v1.PromoteRebuildRequest) (*v1.PromoteRebuildResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.PromoteRebuildResponse{KnowledgeBase: out}, nil
+}
+
+// RollBackKnowledgeBase implements the service.
+func (s knowledgeBases) RollBackKnowledgeBase(ctx context.Context, req *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error) {
+	key := req.GetRequestId()
+	req.RequestId = ""
+	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: req}}, key)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.RollBackKnowledgeBaseResponse{KnowledgeBase: out}, nil
+}
+
+// named asks the knowledge base of a request's name, which is in full from then on.
+func (s knowledgeBases) named(ctx context.Context, name *string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.KnowledgeBase, error) {
+	id, full, err := rpc.ParseKnowledgeBase("name", *name)
+	if err != nil {
+		return nil, err
+	}
+	*name = full
+	return s.knowledgeBase(ctx, id, msg, key)
+}
+
+func (s knowledgeBases) knowledgeBase(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.KnowledgeBase, error) {
+	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetKnowledgeBase() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetKnowledgeBase(), nil
+}

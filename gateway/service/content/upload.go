@@ -1,0 +1,104 @@
+package content
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strconv"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// UploadDocument implements the service: the first message says what, all others
+// bring bytes, which go straight into the blob.
+func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error) {
+	rpc.ConnectionOf(ctx).Reading()
+	first, err := stream.Receive()
+	if errors.Is(err, io.EOF) {
+		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "The upload ended before its first message, which must be the spec.")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if first.GetSpec() == nil {
+		return nil, rpc.Invalid(kb.ReasonUploadInvalid, "spec", "The first message of an upload must be a spec, not data.")
+	}
+	add, err := s.newAddition(ctx, "spec.knowledge_base", first.GetSpec())
+	if err != nil {
+		return nil, err
+	}
+	blob, err := s.receive(ctx, func() ([]byte, error) {
+		msg, err := stream.Receive()
+		if err == nil && msg.GetSpec() != nil {
+			err = rpc.Invalid(kb.ReasonUploadInvalid, "spec", "Only the first message of an upload can be a spec.")
+		}
+		return msg.GetData(), err
+	}, s.newQuotaCheck(add).check)
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.offer(ctx, add, blob)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.UploadDocumentResponse{Document: result.GetDocument(), Duplicate: result.GetDuplicate(), Updated: result.GetUpdated()}, nil
+}
+
+// receive writes what next gives into a blob, until io.EOF. It stops reading at the first
+// message that is wrong or passes the cap; the blob is then discarded.
+func (s documents) receive(ctx context.Context, next func() ([]byte, error), room func(ctx context.Context, size int64) error) (journal.BlobInfo, error) {
+	w, err := s.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
+	if err != nil {
+		return journal.BlobInfo{}, err
+	}
+	defer w.Abort()
+	var size, most int64
+	for {
+		rpc.ConnectionOf(ctx).Reading()
+		data, err := next()
+		if errors.Is(err, io.EOF) {
+			return w.Commit(ctx)
+		}
+		if err != nil {
+			return journal.BlobInfo{}, err
+		}
+		size += int64(len(data))
+		if size > most {
+			if most, err = s.checkSize(ctx, size); err != nil {
+				return journal.BlobInfo{}, err
+			}
+		}
+		if err := room(ctx, size); err != nil {
+			return journal.BlobInfo{}, err
+		}
+		if _, err := w.Write(data); err != nil {
+			return journal.BlobInfo{}, err
+		}
+	}
+}
+
+// checkSize tells how large a document or a file may become that has size bytes so far, or
+// refuses it. The tenant is asked only about what not every tenant may have.
+func (s documents) checkSize(ctx context.Context, size int64) (int64, error) {
+	most := min(s.MaxUpload, settings.DefaultFileBytes)
+	if size > most && size <= s.MaxUpload {
+		ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+		defer cancel()
+		reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}}, "")
+		if err != nil {
+			return 0, err
+		}
+		most = s.SizeLimit(reply.GetTenant().GetLimits())
+	}
+	if size > most {
+		return 0, rpc.Invalid(kb.ReasonUploadTooLarge, "data", "The document exceeds the size limit of %d bytes.", most).With("max_bytes", strconv.FormatInt(most, 10))
+	}
+	return most, nil
+}

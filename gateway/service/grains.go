@@ -1,0 +1,194 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// rejection is an error in a grain's own reply, as against one of the delivery: the
+// grain decided, and nothing was applied.
+type rejection struct{ decided *kb.Error }
+
+// Error implements error.
+func (r rejection) Error() string { return r.decided.Error() }
+
+// Unwrap lets errors.As find the domain error.
+func (r rejection) Unwrap() error { return r.decided }
+
+// IsRejected reports whether err proves that the grain did not take what it was sent.
+// BUSY does not: it may stand for the second try of a call whose first one went through.
+func IsRejected(err error) bool {
+	r, ok := errors.AsType[rejection](err)
+	if !ok || r.decided.Reason == kb.ReasonBusy {
+		return false
+	}
+	switch r.decided.Code {
+	case kb.CodeInvalidArgument, kb.CodeNotFound, kb.CodeAlreadyExists, kb.CodePermissionDenied,
+		kb.CodeResourceExhausted, kb.CodeFailedPrecondition, kb.CodeAborted, kb.CodeUnimplemented:
+		return true
+	default:
+		return false
+	}
+}
+
+// AskKnowledgeBase sends an operation to a knowledge base of the caller's tenant.
+// key is the request_id field of a changing request, "" for reads.
+func (b *Backend) AskKnowledgeBase(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
+	if err := b.Auth.Reauthenticate(ctx); err != nil {
+		return nil, err
+	}
+	h, err := caller.NewHeader(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
+}
+
+// AskForImport sends an operation that is part of a call, under a key of its own.
+func (b *Backend) AskForImport(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
+	h, err := caller.NewHeader(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	h.Method, h.IdempotencyKey = "granary.v1.ArchiveService/ImportKnowledgeBase", key
+	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
+}
+
+func (b *Backend) AskKnowledgeBaseWith(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) (*nodev1.KnowledgeBaseReply, error) {
+	if err := b.Auth.PrepareAccess(ctx, msg, h); err != nil {
+		return nil, err
+	}
+	msg.Header = h
+	answer, err := b.Grains.Ask(ctx, rpc.KindKnowledgeBase, h.GetTenant(), id, msg)
+	if err != nil {
+		return nil, err
+	}
+	reply, ok := answer.(*nodev1.KnowledgeBaseReply)
+	if !ok || reply.GetResult() == nil {
+		return nil, fmt.Errorf("%w: %T", rpc.ErrReply, answer)
+	}
+	if e := reply.GetError(); e != nil {
+		return nil, rejection{rpc.DomainError(e)}
+	}
+	caller.FromContext(ctx).Revision = reply.GetRevision()
+	caller.FromContext(ctx).NoteBypass(msg, reply)
+	return reply, nil
+}
+
+// AskTenant sends an operation to the caller's own tenant.
+func (b *Backend) AskTenant(ctx context.Context, msg *nodev1.TenantCall, key string) (*nodev1.TenantReply, error) {
+	h, err := caller.NewHeader(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	return b.AskTenantWith(ctx, msg, h)
+}
+
+func (b *Backend) AskTenantWith(ctx context.Context, msg *nodev1.TenantCall, h *nodev1.Header) (*nodev1.TenantReply, error) {
+	msg.Header = h
+	answer, err := b.Grains.Ask(ctx, rpc.KindTenant, h.GetTenant(), h.GetTenant(), msg)
+	if err != nil {
+		return nil, err
+	}
+	reply, ok := answer.(*nodev1.TenantReply)
+	if !ok || reply.GetResult() == nil {
+		return nil, fmt.Errorf("%w: %T", rpc.ErrReply, answer)
+	}
+	if e := reply.GetError(); e != nil {
+		return nil, rejection{rpc.DomainError(e)}
+	}
+	return reply, nil
+}
+
+// ChangeTenant sends a tenant what answers with nothing but that it is done.
+func (b *Backend) ChangeTenant(ctx context.Context, msg *nodev1.TenantCall, key string) (*emptypb.Empty, error) {
+	reply, err := b.AskTenant(ctx, msg, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetDone() == nil {
+		return nil, rpc.ErrReply
+	}
+	return &emptypb.Empty{}, nil
+}
+
+func ChangeGroupCall(change *nodev1.ChangeGroup) *nodev1.TenantCall {
+	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_ChangeGroup{ChangeGroup: change}}
+}
+
+// RequireUpgradeFor refuses a request that sets any of some options while a node of the previous
+// release, which would ignore them, may serve it.
+func (b *Backend) RequireUpgradeFor(options ...string) error {
+	if cmp.Or(options...) != "" && !b.Upgraded() {
+		return kb.UpgradeUnfinished()
+	}
+	return nil
+}
+
+// Classify finds the domain error in err, or makes one that says nothing but
+// where to look. nil means that the caller cancelled.
+func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *kb.Error {
+	err = rpc.PreferCause(ctx, err)
+	if e, ok := errors.AsType[*kb.Error](err); ok && e != nil {
+		if _, known := rpc.Codes[e.Code]; known {
+			return e
+		}
+	}
+	if errors.Is(err, journal.ErrFull) {
+		return kb.StoreFullError()
+	}
+	if errors.Is(err, journal.ErrBucketUnavailable) {
+		b.Log.WarnContext(ctx, "the bucket is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
+		return kb.BucketUnavailableError()
+	}
+	late, cancelled := errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled)
+	switch {
+	case (errors.Is(err, journal.ErrUnavailable) || errors.Is(err, journal.ErrInDoubt)) && (ctx.Err() == nil || !late && !cancelled):
+		// In doubt is a blob that no document names yet: nothing was changed. A time
+		// that the store gave itself may have passed, which is no deadline of the caller's.
+		b.Log.WarnContext(ctx, "storage is unavailable", slog.String("method", spec.Procedure), slog.Any("error", err))
+		return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Storage is temporarily unavailable. Retry later.").After(time.Second)
+	case late, connect.CodeOf(err) == connect.CodeDeadlineExceeded:
+		return kb.Errorf(kb.CodeDeadlineExceeded, kb.ReasonDeadline, "The deadline was exceeded before the request completed.")
+	case cancelled, connect.CodeOf(err) == connect.CodeCanceled:
+		return nil
+	case connect.CodeOf(err) == connect.CodeInvalidArgument: // a library's handler, such as reflection
+		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The request is not valid.")
+	}
+	id := caller.FromContext(ctx).RequestID
+	b.Log.ErrorContext(ctx, "internal error", slog.String("method", spec.Procedure),
+		slog.String("request_id", id), slog.Any("error", err))
+	return kb.Errorf(kb.CodeInternal, kb.ReasonInternal, "Internal error. The server log has details under request id %s.", id).
+		With("request_id", id)
+}
+
+// Forward sends an operation to the knowledge base that a request names, and takes its result
+// out of the reply. key is as for AskKnowledgeBase.
+func Forward[R any](ctx context.Context, s *Backend, req interface{ GetKnowledgeBase() string }, key string,
+	result func(*nodev1.KnowledgeBaseReply) *R, msg *nodev1.KnowledgeBaseCall) (*R, error) {
+	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
+	if err != nil {
+		return nil, err
+	}
+	if result(reply) == nil {
+		return nil, rpc.ErrReply
+	}
+	return result(reply), nil
+}

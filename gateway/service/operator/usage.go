@@ -1,0 +1,57 @@
+package operator
+
+import (
+	"context"
+	"math"
+	"strings"
+	"time"
+
+	"granary.dev/granary/gateway/report"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Usage tells what the service was used for; [report.Keeper] is one.
+type Usage interface {
+	// Report gives each of the last days and their total, of one tenant or, for "", of all.
+	Report(ctx context.Context, tenant string, days int) (each []report.Figures, total report.Figures, err error)
+}
+
+// reportDays is how many days a report has that does not say.
+const reportDays = 30
+
+// GetUsageReport implements the service.
+func (s operations) GetUsageReport(ctx context.Context, req *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error) {
+	if s.cfg.Usage == nil {
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Usage reporting is not enabled on this server.")
+	}
+	days := int(req.GetDays())
+	if days == 0 {
+		days = reportDays
+	}
+	each, total, err := s.cfg.Usage.Report(ctx, strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), days)
+	if err != nil {
+		return nil, err
+	}
+	out := &v1.GetUsageReportResponse{Total: encodeFigures(total)}
+	for _, f := range each {
+		out.Days = append(out.Days, encodeFigures(f))
+	}
+	return out, nil
+}
+
+func encodeFigures(f report.Figures) *v1.UsageFigures {
+	return &v1.UsageFigures{Date: f.From.Time().Format(time.DateOnly), ActiveUsers: f.Users, ActiveUsersMonth: f.MonthUsers, Calls: f.Calls, FailedCalls: f.Failed,
+		Searches: f.Searches, SearchRelevance: averageOf(f.Relevance), KnowledgeBasesCreated: f.KnowledgeBases, KnowledgeBaseCompletion: averageOf(f.Completion),
+		KnowledgeBaseCreationMinutes: averageOf(f.FillMinutes), DocumentsProcessed: f.Documents, DocumentProcessingSeconds: averageOf(f.DocumentSeconds),
+		Ratings: f.Ratings, Satisfaction: averageOf(f.Satisfaction), AvailabilityPercent: averageOf(f.Availability)}
+}
+
+// averageOf is an average, or nil if there was nothing to average.
+func averageOf(x float64) *float64 {
+	if math.IsNaN(x) {
+		return nil
+	}
+	return &x
+}

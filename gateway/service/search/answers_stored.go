@@ -1,0 +1,126 @@
+package search
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Conversations keeps the conversations that previous_answer_id continues; [journal.TTLStore] satisfies it.
+type Conversations interface {
+	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
+	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
+}
+
+// Limits of a stored conversation. The LLM reads no more of a turn than storedTextBytes.
+const (
+	conversationTTL = 72 * time.Hour
+	storedTurns     = 10
+	storedTextBytes = 1000
+)
+
+// storedTurn is a turn of a stored conversation. Its JSON form is stored.
+type storedTurn struct {
+	Question  string   `json:"question"`
+	Answer    string   `json:"answer,omitempty"`
+	Documents []string `json:"documents,omitempty"` // that the answer cites
+}
+
+// add appends a statement to the answer. Uncited text is left out, because no document says who may still read it.
+func (t *storedTurn) add(s *v1.AnswerStatement) {
+	if s.GetUncited() || len(t.Answer) >= storedTextBytes {
+		return
+	}
+	t.Answer = clip.Bytes(t.Answer+s.GetText(), storedTextBytes)
+	for _, c := range s.GetCitations() {
+		if !slices.Contains(t.Documents, c.GetDocument()) {
+			t.Documents = append(t.Documents, c.GetDocument())
+		}
+	}
+}
+
+// conversationKey binds an answer's id to its caller, so that nobody else can continue the conversation.
+func conversationKey(ctx context.Context, req *v1.AskRequest, id string) string {
+	p := caller.FromContext(ctx).Principal
+	return fmt.Sprintf("answers/%x", sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q", p.Subject, p.Scoped, req.GetAsUser().GetUser(), id)))
+}
+
+// loadConversation returns the turns of the conversation that a request continues, followed by its history.
+func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turns []storedTurn, err error) {
+	if id := req.GetPreviousAnswerId(); id != "" {
+		data, err := s.cfg.Conversations.GetEntry(ctx, caller.FromContext(ctx).Principal.Tenant, conversationKey(ctx, req, id))
+		switch {
+		case errors.Is(err, journal.ErrNotFound):
+			return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonAnswerNotFound,
+				"The previous answer was not found. Answers are kept for 72 hours, only if store is set, and only for their caller. Send the earlier turns instead.")
+		case err != nil:
+			s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)
+			return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The previous answer cannot be read at the moment. Retry later.")
+		}
+		if err := json.Unmarshal(data, &turns); err != nil {
+			return nil, fmt.Errorf("decode a conversation: %w", err)
+		}
+		if err := s.dropUnreadableAnswers(ctx, turns, req.GetAsUser()); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range req.GetHistory() {
+		turns = append(turns, storedTurn{Question: clip.Bytes(t.GetQuestion(), storedTextBytes), Answer: clip.Bytes(t.GetAnswer(), storedTextBytes)})
+	}
+	return turns, nil
+}
+
+// dropUnreadableAnswers removes the answers that cite a document which has since been deleted or hidden from the caller,
+// or from AsUser if that is set.
+func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, asUser *v1.EndUser) error {
+	own := *caller.FromContext(ctx) // the audit record keeps the revision and the reason of the search
+	own.AsUser = asUser
+	ctx = caller.WithCall(ctx, &own)
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	readable := make(map[string]bool)
+	for i, t := range turns {
+		for _, name := range t.Documents {
+			if _, known := readable[name]; !known {
+				owner, err := rpc.DocumentOwner("name", name)
+				if err == nil {
+					_, err = s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: &v1.GetDocumentRequest{Name: name}}}, "")
+				}
+				if err != nil && !kb.Is(err, kb.ReasonDocumentNotFound) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) &&
+					!kb.Is(err, kb.ReasonPermission) && !kb.Is(err, kb.ReasonAllDocumentsRequired) {
+					return err
+				}
+				readable[name] = err == nil
+			}
+			if !readable[name] {
+				turns[i] = storedTurn{Question: t.Question}
+			}
+		}
+	}
+	return nil
+}
+
+// storeConversation stores the latest turns. A failure does not fail the answer, which the caller already has.
+func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id string, turns []storedTurn) {
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	data, err := json.Marshal(turns[max(0, len(turns)-storedTurns):])
+	if err == nil {
+		err = s.cfg.Conversations.PutEntry(ctx, caller.FromContext(ctx).Principal.Tenant, conversationKey(ctx, req, id), data, conversationTTL)
+	}
+	if err != nil {
+		s.Log.WarnContext(ctx, "failed to store a conversation", "error", err)
+	}
+}

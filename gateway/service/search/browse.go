@@ -1,0 +1,58 @@
+package search
+
+import (
+	"context"
+	"path"
+	"strings"
+
+	"granary.dev/granary/gateway/rpc"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// facetHits is how many hits of a query its facets cover.
+const facetHits = 100
+
+// Suggest implements the service.
+func (s searches) Suggest(ctx context.Context, req *v1.SuggestRequest) (*v1.SuggestResponse, error) {
+	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Suggest{Suggest: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetSuggestions() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetSuggestions(), nil
+}
+
+// ListFacets implements the service.
+func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {
+	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	if err != nil {
+		return nil, err
+	}
+	call := &nodev1.ListFacets{Request: req}
+	if req.Query = strings.TrimSpace(req.GetQuery()); req.GetQuery() != "" {
+		// The application runs the same search for its hits, so this one is left out of analytics.
+		found, err := s.Search(ctx, &v1.SearchRequest{KnowledgeBase: id, Query: req.GetQuery(), Filter: req.GetFilter(), AsUser: req.GetAsUser(),
+			Trial: true, Retrieval: &v1.RetrievalConfig{TopN: new(int32(facetHits))}})
+		if err != nil {
+			return nil, err
+		}
+		for _, hit := range found.GetHits() {
+			call.DocumentIds = append(call.DocumentIds, path.Base(hit.GetDocument()))
+		}
+	}
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFacets{ListFacets: call}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetFacets() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetFacets(), nil
+}

@@ -1,0 +1,89 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// MultiSearcher runs paged searches and those in several knowledge bases.
+type MultiSearcher interface {
+	// Search calls ask, concurrently, for each knowledge base that it needs.
+	Search(ctx context.Context, req *v1.SearchRequest,
+		ask func(ctx context.Context, id string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error)) (*v1.SearchResponse, error)
+}
+
+// normalizeTargets completes the names of a search's knowledge bases, and returns the id of the first.
+func normalizeTargets(req *v1.SearchRequest) (first string, err error) {
+	switch {
+	case len(req.GetKnowledgeBases()) == 0:
+		first, req.KnowledgeBase, err = rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+		return first, err
+	case req.GetKnowledgeBase() != "":
+		return "", rpc.Invalid(kb.ReasonRequestInvalid, "knowledge_bases", "Set either knowledge_base or knowledge_bases, not both.")
+	case req.GetMinRevision() != 0 || req.GetAsOfRevision() != 0 || req.GetGeneration() != 0:
+		return "", rpc.Invalid(kb.ReasonRequestInvalid, "knowledge_bases",
+			"min_revision, as_of_revision and generation apply to one knowledge base. With several, set min_revision on each of them.")
+	}
+	var ids []string
+	for i, t := range req.GetKnowledgeBases() {
+		field := fmt.Sprintf("knowledge_bases[%d].knowledge_base", i)
+		id, full, err := rpc.ParseKnowledgeBase(field, t.GetKnowledgeBase())
+		if err != nil {
+			return "", err
+		}
+		if slices.Contains(ids, id) {
+			return "", rpc.Invalid(kb.ReasonRequestInvalid, field, "The knowledge base %q is listed twice.", id)
+		}
+		ids, t.KnowledgeBase = append(ids, id), full
+	}
+	return ids[0], nil
+}
+
+// usesNewRanking reports whether a search has settings that a node of the previous release would ignore.
+func usesNewRanking(req *v1.SearchRequest) bool {
+	return req.GetRetrieval().GetMaxPerDocument() > 0 || req.GetRetrieval().GetRecencyWeight() > 0
+}
+
+// searchMany hands a search to the [MultiSearcher].
+func (s searches) searchMany(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	if s.cfg.MultiSearcher == nil {
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "This server cannot page a search, or search several knowledge bases.")
+	}
+	if err := s.Auth.Reauthenticate(ctx); err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	shared, original := caller.FromContext(ctx), *caller.FromContext(ctx)
+	shared.FailedTargets = make(map[string]*kb.Error)
+	return s.cfg.MultiSearcher.Search(ctx, req, func(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+		own := original // a call is not safe for concurrent use
+		ctx = caller.WithCall(ctx, &own)
+		reply, err := s.AskKnowledgeBase(ctx, id, msg, "")
+		if err == nil && reply.GetSearch() == nil {
+			err = rpc.ErrReply
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			if e := s.Classify(ctx, connect.Spec{Procedure: granaryv1connect.SearchServiceSearchProcedure}, err); e != nil {
+				shared.FailedTargets[rpc.KnowledgeBasesPrefix+id], err = e, e
+			}
+			return nil, err
+		}
+		if own.Bypass != "" {
+			shared.Bypass = own.Bypass
+		}
+		return reply, nil
+	})
+}

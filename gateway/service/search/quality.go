@@ -1,0 +1,86 @@
+package search
+
+import (
+	"context"
+
+	"granary.dev/granary/gateway/service"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// qualities serves granary.v1.QualityService.
+type qualities struct{ *service.Backend }
+
+// GetAnalytics implements the service.
+func (s qualities) GetAnalytics(ctx context.Context, req *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error) {
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetAnalytics,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetAnalytics{GetAnalytics: req}})
+}
+
+// ListUnansweredQuestions implements the service.
+func (s qualities) ListUnansweredQuestions(ctx context.Context, req *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error) {
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetUnanswered,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListUnanswered{ListUnanswered: req}})
+}
+
+// DeleteUnansweredQuestions implements the service.
+func (s qualities) DeleteUnansweredQuestions(ctx context.Context, req *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error) {
+	_, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetDone,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{DeleteUnanswered: req}})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.DeleteUnansweredQuestionsResponse{}, nil
+}
+
+// ListTestQuestions implements the service.
+func (s qualities) ListTestQuestions(ctx context.Context, req *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error) {
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTestQuestions,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{ListTestQuestions: req}})
+}
+
+// SuggestTestQuestions implements the service.
+func (s qualities) SuggestTestQuestions(ctx context.Context, req *v1.SuggestTestQuestionsRequest) (*v1.SuggestTestQuestionsResponse, error) {
+	set, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTestQuestions,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SuggestTestQuestions{SuggestTestQuestions: req}})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.SuggestTestQuestionsResponse{Questions: set.GetQuestions()}, nil
+}
+
+// SetTestQuestions implements the service.
+func (s qualities) SetTestQuestions(ctx context.Context, req *v1.SetTestQuestionsRequest) (*v1.SetTestQuestionsResponse, error) {
+	set, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestQuestions,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetTestQuestions{SetTestQuestions: &nodev1.SetTestQuestions{Questions: req.GetQuestions()}}})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.SetTestQuestionsResponse{Questions: set.GetQuestions()}, nil
+}
+
+// DeleteTestQuestions implements the service.
+func (s qualities) DeleteTestQuestions(ctx context.Context, req *v1.DeleteTestQuestionsRequest) (*v1.DeleteTestQuestionsResponse, error) {
+	_, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetDone,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteTestQuestions{DeleteTestQuestions: req}})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.DeleteTestQuestionsResponse{}, nil
+}
+
+// ListTestRuns implements the service.
+func (s qualities) ListTestRuns(ctx context.Context, req *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error) {
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTestRuns,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestRuns{ListTestRuns: req}})
+}
+
+// GetTestRun implements the service.
+func (s qualities) GetTestRun(ctx context.Context, req *v1.GetTestRunRequest) (*v1.GetTestRunResponse, error) {
+	run, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTestRun,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetTestRun{GetTestRun: req}})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.GetTestRunResponse{Run: run}, nil
+}

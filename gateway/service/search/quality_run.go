@@ -1,0 +1,104 @@
+package search
+
+import (
+	"context"
+	"path"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/quality"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// trialsAtOnce hides the way to an embedding service, and leaves room for users' searches.
+const trialsAtOnce = 4
+
+// CreateTestRun implements the service.
+func (s qualities) CreateTestRun(ctx context.Context, req *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error) {
+	set, err := s.ListTestQuestions(ctx, &v1.ListTestQuestionsRequest{KnowledgeBase: req.GetKnowledgeBase()})
+	if err != nil {
+		return nil, err
+	}
+	if len(set.GetQuestions()) == 0 {
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonTestSetEmpty, "The knowledge base has no test questions; add some first.")
+	}
+	trials, err := s.tryAll(ctx, req, set.GetQuestions())
+	if err != nil {
+		return nil, err
+	}
+	run, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestRun, &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: testRunOf(set, trials)}}})
+	if err != nil {
+		return nil, err
+	}
+	return &v1.CreateTestRunResponse{Run: run}, nil
+}
+
+// trial is how the search for one test question went.
+type trial struct {
+	rank      int
+	applied   *v1.EffectiveConfig
+	fallback  bool
+	unsettled bool
+}
+
+// tryAll searches for all questions, and gives up with the first error.
+func (s qualities) tryAll(ctx context.Context, req *v1.CreateTestRunRequest, questions []*v1.TestQuestion) ([]trial, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	trials := make([]trial, len(questions))
+	var searching sync.WaitGroup
+	for first := range trialsAtOnce {
+		searching.Go(func() {
+			own := *caller.FromContext(ctx) // asking writes to it
+			ctx := caller.WithCall(ctx, &own)
+			for i := first; i < len(questions) && ctx.Err() == nil; i += trialsAtOnce {
+				var err error
+				if trials[i], err = s.try(ctx, req, questions[i]); err != nil {
+					cancel(err)
+				}
+			}
+		})
+	}
+	searching.Wait()
+	return trials, context.Cause(ctx)
+}
+
+func (s qualities) try(ctx context.Context, req *v1.CreateTestRunRequest, q *v1.TestQuestion) (trial, error) {
+	found, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetSearch, &nodev1.KnowledgeBaseCall{Trial: true,
+		Operation: &nodev1.KnowledgeBaseCall_Search{Search: &v1.SearchRequest{Query: q.GetQuery(), Retrieval: req.GetRetrieval()}}})
+	if err != nil {
+		return trial{}, err
+	}
+	expected := kb.TestQuestion{Phrase: q.GetPhrase()}
+	for _, d := range q.GetDocuments() {
+		expected.Documents = append(expected.Documents, d.GetId())
+	}
+	hits := make([]quality.Hit, len(found.GetHits()))
+	for i, h := range found.GetHits() {
+		hits[i] = quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()}
+	}
+	return trial{rank: quality.Rank(expected, hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "", unsettled: found.GetOnTheWay() != nil}, nil
+}
+
+func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {
+	applied := trials[0].applied
+	run := &v1.TestRun{Revision: set.GetRevision(), QuestionsHash: set.GetQuestionsHash(), Model: applied.GetConfig().GetEmbedding().GetModel(),
+		Retrieval: proto.CloneOf(applied.GetConfig().GetRetrieval())} // answers are shared with who asks the same
+	if applied.GetSources()["retrieval.keyword_weight"] == v1.ConfigLayer_CONFIG_LAYER_BUILT_IN {
+		run.Retrieval.KeywordWeight = nil // each question had its own
+	}
+	for i, t := range trials {
+		run.Results = append(run.Results, &v1.TestResult{QuestionId: set.GetQuestions()[i].GetId(), Rank: int32(t.rank)})
+		run.Unsettled = run.GetUnsettled() || t.unsettled
+		if t.fallback {
+			run.FallbackCount++
+		}
+	}
+	return run
+}

@@ -1,0 +1,86 @@
+package search
+
+import (
+	"context"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// searches serves granary.v1.SearchService.
+type searches struct{ *base }
+
+// Search implements the service.
+func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	id, err := normalizeTargets(req)
+	switch {
+	case err != nil:
+		return nil, err
+	case caller.FromContext(ctx).Principal.Unverified && !req.GetAllowStale():
+		return nil, caller.Unreachable()
+	case usesNewRanking(req) && !s.Upgraded():
+		return nil, kb.UpgradeUnfinished()
+	case len(req.GetKnowledgeBases()) > 0 || req.GetPageSize() > 0 || req.GetPageToken() != "":
+		return s.searchMany(ctx, req)
+	}
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetSearch() == nil {
+		return nil, rpc.ErrReply
+	}
+	if (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && reply.GetSearch().GetCurrentRevision() == 0 {
+		return nil, kb.UpgradeUnfinished() // a node of the release before has searched the present
+	}
+	return reply.GetSearch(), nil
+}
+
+// ExplainSearch implements the service.
+func (s searches) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1.ExplainSearchResponse, error) {
+	req.Explain, req.Neighbours = true, 0
+	found, err := s.Search(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ExplainSearchResponse{Explain: found.GetExplain(), Revision: found.GetRevision(), Applied: found.GetApplied(),
+		FallbackUsed: found.GetFallbackUsed(), Message: found.GetMessage(), Stale: found.GetStale(), Doubtful: found.GetDoubtful(),
+		HitCount: int32(len(found.GetHits()))}, nil
+}
+
+// GiveFeedback implements the service.
+func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error) {
+	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
+		GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}}, req.GetRequestId())
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetFeedback() == nil {
+		return nil, rpc.ErrReply
+	}
+	return &v1.GiveFeedbackResponse{Feedback: reply.GetFeedback()}, nil
+}
+
+// ListFeedback implements the service.
+func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error) {
+	id, full, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	if err != nil {
+		return nil, err
+	}
+	req.KnowledgeBase = full
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{ListFeedback: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetFeedbackList() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetFeedbackList(), nil
+}

@@ -1,0 +1,176 @@
+package tenancy
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// access serves granary.v1.AccessService.
+type access struct{ *base }
+
+// WhoAmI implements the service.
+func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
+	p := caller.FromContext(ctx).Principal
+	out := &v1.WhoAmIResponse{Tenant: rpc.TenantsPrefix + p.Tenant, Subject: p.Subject, AnswersConfigured: s.cfg.AnswersConfigured}
+	for _, g := range p.Grants {
+		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments})
+	}
+	out.Scope = p.Claims.GetScope()
+	out.Principals, out.GroupsIncomplete = p.Reader.GetPrincipals(), p.Reader.GetGroupsIncomplete()
+	if p.KeyID != "" {
+		out.ApiKey = rpc.ApiKeysPrefix + p.KeyID
+	}
+	if !p.Expires.IsZero() {
+		out.ExpireTime = timestamppb.New(p.Expires)
+	}
+	return out, nil
+}
+
+// CreateApiKey implements the service. The key's text is made here and stays here:
+// the tenant's grain gets the MAC.
+func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (*v1.CreateApiKeyResponse, error) {
+	if (req.GetCallsPerMinute() != 0 || req.GetCreateScopedTokens()) && !s.Upgraded() {
+		return nil, kb.UpgradeUnfinished() // a tenant on an older node would ignore these fields
+	}
+	k, err := s.Auth.NewKey(caller.FromContext(ctx).Principal.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{
+		CreateKey: &nodev1.CreateKey{Request: req, Id: k.ID, Mac: k.MAC(s.cfg.KeyPepper)}}}, rpc.TakeRequestID(&req.RequestId))
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetKey() == nil {
+		return nil, rpc.ErrReply
+	}
+	if name := reply.GetKey().GetName(); name != rpc.ApiKeysPrefix+k.ID { // of the first request under its key
+		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists,
+			"This request already created API key %s. The key is returned only once: if you lost it, revoke the key and create a new one.",
+			strings.TrimPrefix(name, rpc.ApiKeysPrefix)).With("api_key", name)
+	}
+	rpc.NoStore(ctx)
+	return &v1.CreateApiKeyResponse{ApiKey: reply.GetKey(), Secret: k.Reveal()}, nil
+}
+
+// GetApiKey implements the service.
+func (s access) GetApiKey(ctx context.Context, req *v1.GetApiKeyRequest) (*v1.GetApiKeyResponse, error) {
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetKey{GetKey: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetKey() == nil {
+		return nil, rpc.ErrReply
+	}
+	return &v1.GetApiKeyResponse{ApiKey: reply.GetKey()}, nil
+}
+
+// ListApiKeys implements the service.
+func (s access) ListApiKeys(ctx context.Context, req *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error) {
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListKeys{ListKeys: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetKeys() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetKeys(), nil
+}
+
+// RevokeApiKey implements the service.
+func (s access) RevokeApiKey(ctx context.Context, req *v1.RevokeApiKeyRequest) (*emptypb.Empty, error) {
+	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_RevokeKey{RevokeKey: req}}, rpc.TakeRequestID(&req.RequestId))
+}
+
+// SetRoleBinding implements the service.
+func (s access) SetRoleBinding(ctx context.Context, req *v1.SetRoleBindingRequest) (*v1.SetRoleBindingResponse, error) {
+	b := req.GetBinding()
+	if !caller.ValidSubject(b.GetSubject()) || caller.IsReserved(b.GetSubject()) {
+		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "binding.subject", "The subject is invalid or reserved.")
+	}
+	if _, err := s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_BindRole{BindRole: b}}, req.GetRequestId()); err != nil {
+		return nil, err
+	}
+	return &v1.SetRoleBindingResponse{Binding: b}, nil
+}
+
+// RemoveRoleBinding implements the service.
+func (s access) RemoveRoleBinding(ctx context.Context, req *v1.RemoveRoleBindingRequest) (*emptypb.Empty, error) {
+	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UnbindRole{UnbindRole: req}}, rpc.TakeRequestID(&req.RequestId))
+}
+
+// ListRoleBindings implements the service.
+func (s access) ListRoleBindings(ctx context.Context, req *v1.ListRoleBindingsRequest) (*v1.ListRoleBindingsResponse, error) {
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{ListRoles: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetRoles() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetRoles(), nil
+}
+
+func (s access) workspace(ctx context.Context, msg *nodev1.TenantCall, key string) (*v1.Workspace, error) {
+	reply, err := s.AskTenant(ctx, msg, key)
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetWorkspace() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetWorkspace(), nil
+}
+
+// CreateWorkspace implements the service.
+func (s access) CreateWorkspace(ctx context.Context, req *v1.CreateWorkspaceRequest) (*v1.CreateWorkspaceResponse, error) {
+	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{CreateWorkspace: req}}, rpc.TakeRequestID(&req.RequestId))
+	if err != nil {
+		return nil, err
+	}
+	return &v1.CreateWorkspaceResponse{Workspace: w}, nil
+}
+
+// GetWorkspace implements the service.
+func (s access) GetWorkspace(ctx context.Context, req *v1.GetWorkspaceRequest) (*v1.GetWorkspaceResponse, error) {
+	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWorkspace{GetWorkspace: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	return &v1.GetWorkspaceResponse{Workspace: w}, nil
+}
+
+// UpdateWorkspace implements the service.
+func (s access) UpdateWorkspace(ctx context.Context, req *v1.UpdateWorkspaceRequest) (*v1.UpdateWorkspaceResponse, error) {
+	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: req.GetWorkspace()}}, req.GetRequestId())
+	if err != nil {
+		return nil, err
+	}
+	return &v1.UpdateWorkspaceResponse{Workspace: w}, nil
+}
+
+// DeleteWorkspace implements the service.
+func (s access) DeleteWorkspace(ctx context.Context, req *v1.DeleteWorkspaceRequest) (*emptypb.Empty, error) {
+	return s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteWorkspace{DeleteWorkspace: req}}, rpc.TakeRequestID(&req.RequestId))
+}
+
+// ListWorkspaces implements the service.
+func (s access) ListWorkspaces(ctx context.Context, req *v1.ListWorkspacesRequest) (*v1.ListWorkspacesResponse, error) {
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: req}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetWorkspaces() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetWorkspaces(), nil
+}

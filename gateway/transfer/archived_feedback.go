@@ -1,0 +1,105 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// feedbackPage is how much feedback an export holds at a time.
+const feedbackPage = 200
+
+// feedback writes what was said of answers. It is listed from the newest on and written from
+// the oldest on: the pages are looked through first, and then read again from the end.
+func (e *exporter) feedback(w *archive.Writer) error {
+	newest, err := e.listFeedback("")
+	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
+		return nil // its node is of a release that has none, or it may be about hidden documents
+	}
+	if err != nil || len(newest.GetFeedback()) == 0 {
+		return err
+	}
+	var tokens []string
+	for next := newest.GetNextPageToken(); next != ""; {
+		tokens = append(tokens, next)
+		page, err := e.listFeedback(next)
+		if err != nil {
+			return err
+		}
+		next = page.GetNextPageToken()
+	}
+	for _, t := range slices.Backward(tokens) {
+		page, err := e.listFeedback(t)
+		if err != nil {
+			return err
+		}
+		if err := writeFeedback(w, page); err != nil {
+			return err
+		}
+	}
+	return writeFeedback(w, newest)
+}
+
+func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) {
+	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	reply, err := e.AskKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{
+		ListFeedback: &v1.ListFeedbackRequest{PageSize: feedbackPage, PageToken: token}}}, "")
+	if err != nil {
+		return nil, err
+	}
+	if reply.GetFeedbackList() == nil {
+		return nil, rpc.ErrReply
+	}
+	return reply.GetFeedbackList(), nil
+}
+
+func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
+	lines := make([]archive.Feedback, 0, len(page.GetFeedback()))
+	for _, f := range slices.Backward(page.GetFeedback()) {
+		f.Document = f.GetDocument()[strings.LastIndexByte(f.GetDocument(), '/')+1:] // the knowledge base may get another name
+		line, err := protojson.Marshal(f)
+		if err != nil {
+			return err
+		}
+		lines = append(lines, line)
+	}
+	return w.Feedback(lines)
+}
+
+// Feedback implements archive.Sink: checks it as a request is, and plans it.
+func (im *importer) Feedback(text archive.Feedback) error {
+	f := &v1.Feedback{}
+	if protojson.Unmarshal(text, f) != nil {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid feedback.")
+	}
+	if err := im.Validate(f); err != nil || im.checked {
+		return err
+	}
+	line, err := json.Marshal(planLine{Feedback: text})
+	if err != nil {
+		return err
+	}
+	_, err = im.plan.Write(append(line, '\n'))
+	return err
+}
+
+// addFeedback adds planned feedback.
+func (im *importer) addFeedback(uid string, text json.RawMessage) error {
+	f := &v1.Feedback{}
+	if err := protojson.Unmarshal(text, f); err != nil {
+		return err
+	}
+	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{GiveFeedback: &nodev1.GiveFeedback{Feedback: f, Archived: true}}},
+		"import/"+uid+"/feedback/"+f.GetId())
+	return err
+}

@@ -1,0 +1,65 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// testQuestions writes them, if there are any. Their runs stay behind: they are of revisions
+// that an imported knowledge base never had.
+func (e *exporter) testQuestions(w *archive.Writer) error {
+	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	reply, err := e.AskKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
+		ListTestQuestions: &v1.ListTestQuestionsRequest{}}}, "")
+	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
+		return nil // its node is of a release that has none, or they may be about hidden documents
+	}
+	questions := reply.GetTestQuestions().GetQuestions()
+	if err != nil || len(questions) == 0 {
+		return err
+	}
+	for _, q := range questions {
+		q.Id = ""
+		for _, d := range q.GetDocuments() {
+			d.DisplayName, d.Deleted = "", false
+		}
+	}
+	text, err := protojson.Marshal(&v1.SetTestQuestionsRequest{Questions: questions})
+	if err != nil {
+		return err
+	}
+	return w.TestQuestions(text)
+}
+
+// TestQuestions implements archive.Sink: checks them as a request is, and plans them.
+func (im *importer) TestQuestions(text archive.TestQuestions) error {
+	set := &v1.SetTestQuestionsRequest{}
+	if protojson.Unmarshal(text, set) != nil {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid test questions.")
+	}
+	set.KnowledgeBase = "any" // a request has one, the archive does not
+	if err := im.Validate(set); err != nil || im.checked {
+		return err
+	}
+	return json.NewEncoder(im.plan).Encode(planLine{TestQuestions: text})
+}
+
+// setTestQuestions adds those that were planned.
+func (im *importer) setTestQuestions(uid string, text json.RawMessage) error {
+	set := &v1.SetTestQuestionsRequest{}
+	if err := protojson.Unmarshal(text, set); err != nil {
+		return err
+	}
+	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetTestQuestions{
+		SetTestQuestions: &nodev1.SetTestQuestions{Questions: set.GetQuestions(), Archived: true}}}, "import/"+uid+"/tests/questions")
+	return err
+}

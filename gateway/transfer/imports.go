@@ -1,0 +1,304 @@
+package transfer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"regexp"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/gateway/service/content"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// ImportKnowledgeBase implements the service. What can be known from the archive's
+// header, and from the sizes of its sources as they come, is refused then. It is read to
+// its end, and checked, before anything of it is more than a blob nobody claims; then the
+// knowledge base is created, marked as being imported, and filled by the ordinary
+// way of documents. It erases itself if this node does not come to the end.
+func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1connect.ArchiveServiceImportKnowledgeBaseServerStream) (*v1.ImportKnowledgeBaseResponse, error) {
+	rpc.ConnectionOf(ctx).Reading()
+	first, err := stream.Receive()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if first.GetSpec() == nil {
+		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
+	}
+	im := &importer{Backend: s.Backend, ctx: ctx, spec: first.GetSpec(), blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), nextCheck: service.QuotaCheckBytes}
+	if im.key = im.spec.GetRequestId(); im.key == "" {
+		im.key = uuid.NewString()
+	}
+	defer im.clean()
+	if im.tenant, err = im.limits(); err != nil {
+		return nil, err
+	}
+	summary, err := im.read(&rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
+		msg, err := stream.Receive()
+		if err == nil && msg.GetSpec() != nil {
+			err = secondSpec()
+		}
+		return msg.GetData(), err
+	}})
+	if err != nil {
+		return nil, im.explain(err)
+	}
+	rpc.ConnectionOf(ctx).Streaming() // all is read; the answer takes its time
+	created, err := im.fill(summary.Hash)
+	if err != nil {
+		return nil, err
+	}
+	return &v1.ImportKnowledgeBaseResponse{KnowledgeBase: created, Documents: im.documents, ExpiredDocuments: im.expired, SourceBytes: summary.SourceBytes}, nil
+}
+
+// importer is one import. It is the sink of its archive.
+type importer struct {
+	*service.Backend
+	ctx    context.Context
+	spec   *v1.ImportSpec
+	tenant *v1.TenantLimits
+
+	key       string // identifies the request
+	create    *v1.CreateKnowledgeBaseRequest
+	blobs     map[string]journal.BlobInfo // sources by hash
+	used      map[string]bool             // those given to a document
+	copies    []string                    // blobs of further documents with the same source
+	known     bool                        // the request came before: what it needs may be there already
+	whole     bool                        // all that was given is claimed
+	bytes     int64                       // of sources so far
+	nextCheck int64                       // of them, at which room is asked for
+	plan      journal.BlobWriter          // lines of documents to add
+	planID    string                      // its blob
+	archives  map[string]bool             // ids of the ZIP and tar documents that have members
+	documents int64
+	expired   int64
+	checked   bool // nothing is stored
+
+	// Of a tenant's archive: its files, and the bytes of them by hash.
+	files     map[string]bool
+	fileBlobs map[string]journal.BlobInfo
+
+	// Where a knowledge base of a tenant's archive goes, that was in a workspace.
+	workspaceFor func(workspace string) string
+}
+
+// limits are the tenant's: what is more than they allow need not be read to the end.
+func (im *importer) limits() (*v1.TenantLimits, error) {
+	reply, err := im.AskTenant(im.ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_Get{Get: &v1.GetTenantRequest{}}}, "")
+	return reply.GetTenant().GetLimits(), err
+}
+
+// read reads the archive to its end.
+func (im *importer) read(r *rpc.Receiver) (archive.Summary, error) {
+	body, done, err := decompress(r)
+	if err != nil {
+		return archive.Summary{}, err
+	}
+	defer done()
+	if err := im.begin(); err != nil {
+		return archive.Summary{}, err
+	}
+	defer im.abort()
+	summary, err := archive.Read(body, partLimits(im.tenant, im.SizeLimit(im.tenant)), im)
+	if err != nil {
+		return summary, err
+	}
+	return summary, im.planned()
+}
+
+// partLimits bound an archive of a knowledge base.
+func partLimits(t *v1.TenantLimits, source int64) archive.Limits {
+	return archive.Limits{Documents: t.GetDocumentsPerKnowledgeBase(), SourceSize: source, SourceBytes: t.GetStorageBytes()}
+}
+
+// begin opens what the documents to add are noted in.
+func (im *importer) begin() (err error) {
+	if im.checked = im.spec.GetValidateOnly(); !im.checked {
+		im.plan, err = im.Blobs.CreateBlob(im.ctx, caller.FromContext(im.ctx).Principal.Tenant)
+	}
+	return err
+}
+
+// planned ends the plan: all is read.
+func (im *importer) planned() error {
+	if im.checked {
+		return nil
+	}
+	info, err := im.plan.Commit(im.ctx)
+	im.planID = info.ID
+	return err
+}
+
+// abort gives a plan up that was not ended.
+func (im *importer) abort() {
+	if im.plan != nil {
+		im.plan.Abort()
+	}
+}
+
+// explain says to the client what is wrong with its archive.
+func (im *importer) explain(err error) error {
+	if errors.Is(err, archive.ErrInvalid) {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive cannot be imported: %v.", err)
+	}
+	return err
+}
+
+// Header implements archive.Sink.
+func (im *importer) Header(h archive.Header) error {
+	k := h.KnowledgeBase
+	im.create = &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: im.spec.GetKnowledgeBaseId(), DisplayName: k.DisplayName, Description: k.Description,
+		ValidateOnly: im.checked, Workspace: im.spec.GetWorkspace()}
+	if im.workspaceFor != nil {
+		im.create.Workspace = im.workspaceFor(k.Workspace)
+	}
+	if k.Config != nil {
+		im.create.Config = &v1.Config{}
+		if protojson.Unmarshal(k.Config, im.create.Config) != nil {
+			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid settings.")
+		}
+	}
+	if k.Retention != nil {
+		im.create.Retention = &v1.Retention{}
+		if protojson.Unmarshal(k.Retention, im.create.Retention) != nil {
+			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid retention policy.")
+		}
+	}
+	im.create.Labels = k.Labels
+	if k.ExpireAfterIdle != nil {
+		im.create.ExpireAfterIdle = &durationpb.Duration{}
+		if protojson.Unmarshal(k.ExpireAfterIdle, im.create.ExpireAfterIdle) != nil {
+			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid idle expiry.")
+		}
+	}
+	if k.KeepVersions != nil {
+		im.create.KeepVersions = &durationpb.Duration{}
+		if protojson.Unmarshal(k.KeepVersions, im.create.KeepVersions) != nil {
+			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid retention period for previous versions.")
+		}
+	}
+	if err := im.Validate(im.create); err != nil {
+		return err
+	}
+	return im.probe()
+}
+
+// probe asks whether there may be such a knowledge base, before its sources come. It is
+// decided when they are here. A request that came before is one that goes on.
+func (im *importer) probe() error {
+	create := proto.CloneOf(im.create)
+	create.ValidateOnly = true
+	_, err := im.ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BeginImport{BeginImport: &nodev1.BeginImport{Create: create}}}, im.beginKey())
+	if im.known = kb.Is(err, kb.ReasonIdempotencyMisuse); im.known {
+		return nil
+	}
+	return service.KeepRejection(err)
+}
+
+// checkQuota asks for room whenever what has come so far has doubled.
+func (im *importer) checkQuota(size int64) error {
+	im.bytes += size
+	if im.known || im.bytes < im.nextCheck {
+		return nil
+	}
+	im.nextCheck = 2 * im.bytes
+	return im.CheckTenantQuota(im.ctx, im.bytes)
+}
+
+// Source implements archive.Sink.
+func (im *importer) Source(sha string, size int64, r io.Reader) error {
+	if im.checked {
+		_, err := io.Copy(io.Discard, r)
+		return err
+	}
+	if info, there := im.fileBlobs[sha]; there {
+		im.blobs[sha], im.used[sha] = info, true // who needs bytes of its own gets a copy
+		_, err := io.Copy(io.Discard, r)
+		return err
+	}
+	if err := im.checkQuota(size); err != nil {
+		return err
+	}
+	info, err := im.StoreBlob(im.ctx, r)
+	if err == nil {
+		im.blobs[sha] = info
+	}
+	return err
+}
+
+var documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?$`)
+
+// planLine is a document to add.
+type planLine struct {
+	ID     string          `json:"id,omitempty"`
+	Spec   json.RawMessage `json:"spec"`
+	SHA256 string          `json:"sha256,omitempty"`
+	URL    string          `json:"url,omitempty"`
+	File   string          `json:"file,omitempty"`
+	// Feedback stands alone in its line.
+	Feedback json.RawMessage `json:"feedback,omitempty"`
+	// So do the test questions.
+	TestQuestions json.RawMessage `json:"test_questions,omitempty"`
+}
+
+// Document implements archive.Sink: checks the document as a request is, and plans it.
+func (im *importer) Document(d archive.Document) error {
+	if !d.ExpireTime.IsZero() && !d.ExpireTime.After(time.Now()) {
+		im.expired++
+		return nil
+	}
+	spec, err := specOf(d)
+	if err != nil {
+		return err
+	}
+	spec.KnowledgeBase = rpc.KnowledgeBasesPrefix + im.spec.GetKnowledgeBaseId()
+	if !documentID.MatchString(d.ID) {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "%q is not a valid document id.", d.ID)
+	}
+	if d.URL != "" {
+		if err := content.CheckURL(d.URL); err != nil {
+			return err
+		}
+	}
+	if err := im.Validate(spec); err != nil {
+		return err
+	}
+	im.documents++
+	if im.checked {
+		return nil
+	}
+	text, err := protojson.Marshal(spec)
+	if err != nil {
+		return err
+	}
+	if id := kb.ArchiveOf(d.Origin); id != "" {
+		if im.archives == nil {
+			im.archives = make(map[string]bool)
+		}
+		im.archives[id] = true
+	}
+	plan := planLine{ID: d.ID, Spec: text, SHA256: d.SHA256, URL: d.URL}
+	if im.files[d.File] && d.File == d.ID {
+		plan.File = d.File
+	}
+	line, err := json.Marshal(plan)
+	if err != nil {
+		return err
+	}
+	_, err = im.plan.Write(append(line, '\n'))
+	return err
+}

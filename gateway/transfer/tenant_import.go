@@ -1,0 +1,255 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+)
+
+// What an archive of a tenant may hold: no more than a tenant may have.
+const (
+	importedKnowledgeBases = 100_000
+	importedWorkspaces     = 1001 // the default one, too
+	importedBindings       = 10_000
+	importedKeys           = 1000
+	importedAtOnce         = 250 // of workspaces or bindings: one commit of the tenant
+)
+
+// ImportTenant implements the service. Each knowledge base is read to its end before it
+// is created, so that a node holds one of them at a time; roles are given when the whole
+// archive proved good.
+func (s archives) ImportTenant(ctx context.Context, stream granaryv1connect.ArchiveServiceImportTenantServerStream) (*v1.ImportTenantResponse, error) {
+	rpc.ConnectionOf(ctx).Reading()
+	first, err := stream.Receive()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if first.GetSpec() == nil {
+		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
+	}
+	im := &tenantImporter{Backend: s.Backend, ctx: ctx, spec: first.GetSpec(), key: first.GetSpec().GetRequestId(),
+		workspaces: make(map[string]bool), files: make(map[string]bool), out: &v1.ImportTenantResponse{}}
+	if im.key == "" {
+		im.key = uuid.NewString()
+	}
+	if im.limits, err = (&importer{Backend: s.Backend, ctx: ctx}).limits(); err != nil {
+		return nil, err
+	}
+	err = im.read(&rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
+		msg, err := stream.Receive()
+		if err == nil && msg.GetSpec() != nil {
+			err = secondSpec()
+		}
+		return msg.GetData(), err
+	}})
+	if err != nil {
+		return nil, (&importer{}).explain(err)
+	}
+	return im.out, nil
+}
+
+// tenantImporter is one import. It is the sink of its archive.
+type tenantImporter struct {
+	*service.Backend
+	ctx    context.Context
+	spec   *v1.ImportTenantSpec
+	key    string
+	limits *v1.TenantLimits
+
+	settings   *nodev1.ImportSettings // config and workspaces, until they are set
+	workspaces map[string]bool        // that the archive has
+	bindings   []*v1.RoleBinding
+	part       *importer // under way
+
+	filing    *fileImporter // under way
+	files     map[string]bool
+	fileBlobs map[string]journal.BlobInfo
+
+	out *v1.ImportTenantResponse
+}
+
+func (im *tenantImporter) read(r *rpc.Receiver) error {
+	body, done, err := decompress(r)
+	if err != nil {
+		return err
+	}
+	defer done()
+	defer func() { im.leave() }()
+	_, err = archive.ReadTenant(body, archive.TenantLimits{KnowledgeBases: importedKnowledgeBases, Workspaces: importedWorkspaces,
+		Bindings: importedBindings, Keys: importedKeys, Part: partLimits(im.limits, im.SizeLimit(im.limits))}, im)
+	if err != nil {
+		return err
+	}
+	rpc.ConnectionOf(im.ctx).Streaming() // all is read; the answer takes its time
+	if err := im.set(); err != nil {     // of an archive without a knowledge base
+		return err
+	}
+	for n := 0; len(im.bindings) > 0; n++ {
+		some := im.bindings[:min(len(im.bindings), importedAtOnce)]
+		im.bindings = im.bindings[len(some):]
+		if err := im.ask(&nodev1.ImportSettings{Bindings: some}, "roles", n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Tenant implements archive.TenantSink. Of what the archive says of the tenant only the
+// default configuration is taken: all else is the operator's.
+func (im *tenantImporter) Tenant(h archive.TenantHeader) error {
+	t := &v1.Tenant{}
+	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(h.Tenant, t) != nil {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid tenant record.")
+	}
+	im.settings = &nodev1.ImportSettings{}
+	if t.GetConfigVersion() == 0 {
+		return nil
+	}
+	im.settings.DefaultConfig = t.GetDefaultConfig()
+	if im.settings.DefaultConfig == nil {
+		im.settings.DefaultConfig = &v1.Config{}
+	}
+	im.out.DefaultConfig = true
+	return im.Validate(&v1.UpdateTenantConfigRequest{DefaultConfig: im.settings.GetDefaultConfig()})
+}
+
+// Workspace implements archive.TenantSink.
+func (im *tenantImporter) Workspace(w archive.Workspace) error {
+	im.workspaces[w.ID] = true
+	im.out.Workspaces++
+	out := &v1.Workspace{Name: rpc.WorkspacesPrefix + w.ID, DisplayName: w.DisplayName}
+	im.settings.Workspaces = append(im.settings.Workspaces, out)
+	return im.Validate(out)
+}
+
+// Binding implements archive.TenantSink.
+func (im *tenantImporter) Binding(b archive.Binding) error {
+	if !caller.ValidSubject(b.Subject) || caller.IsReserved(b.Subject) {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The subject %q is invalid or reserved.", b.Subject)
+	}
+	im.out.RoleBindings++
+	out := &v1.RoleBinding{Subject: b.Subject, Grant: &v1.AccessGrant{Role: b.Role, Workspace: b.Workspace, KnowledgeBase: b.KnowledgeBase, AllDocuments: b.AllDocuments}}
+	im.bindings = append(im.bindings, out)
+	return im.Validate(out)
+}
+
+// Key implements archive.TenantSink: there is nothing a key could be made of.
+func (im *tenantImporter) Key(archive.Key) error {
+	im.out.ApiKeys++
+	return nil
+}
+
+// Files implements archive.TenantSink.
+func (im *tenantImporter) Files() (archive.Sink, error) {
+	rpc.ConnectionOf(im.ctx).Streaming()
+	if err := im.set(); err != nil {
+		return nil, err
+	}
+	im.filing = &fileImporter{im: im, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), next: service.QuotaCheckBytes}
+	return im.filing, nil
+}
+
+// KnowledgeBase implements archive.TenantSink.
+func (im *tenantImporter) KnowledgeBase(id string) (archive.Sink, error) {
+	rpc.ConnectionOf(im.ctx).Streaming()
+	if err := im.set(); err != nil {
+		return nil, err
+	}
+	im.part = &importer{Backend: im.Backend, ctx: im.ctx, tenant: im.limits, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool),
+		nextCheck: service.QuotaCheckBytes, files: im.files, fileBlobs: im.fileBlobs, key: im.key + "/" + id, spec: &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
+		workspaceFor: func(workspace string) string {
+			if !im.workspaces[workspace] || im.spec.GetValidateOnly() { // what is not made yet cannot be checked
+				return ""
+			}
+			return workspace
+		}}
+	return im.part, im.part.begin()
+}
+
+// Part implements archive.TenantSink: creates and fills the knowledge base that was read.
+// The client waits meanwhile.
+func (im *tenantImporter) Part(id string, s archive.Summary) error {
+	rpc.ConnectionOf(im.ctx).Streaming()
+	if id == "" {
+		err := im.filing.keep()
+		if err == nil {
+			im.fileBlobs = im.filing.kept()
+			im.leave()
+		}
+		return err
+	}
+	part := im.part
+	if err := part.planned(); err != nil {
+		return err
+	}
+	if _, err := part.fill(s.Hash); err != nil {
+		return err
+	}
+	im.leave()
+	im.out.KnowledgeBases = append(im.out.KnowledgeBases, &v1.ImportedKnowledgeBase{Name: rpc.KnowledgeBasesPrefix + id,
+		Documents: part.documents, ExpiredDocuments: part.expired, SourceBytes: s.SourceBytes})
+	return nil
+}
+
+// leave deletes what a part has stored and no document has claimed.
+func (im *tenantImporter) leave() {
+	if im.filing != nil {
+		im.filing.clean()
+		im.filing = nil
+	}
+	if im.part != nil {
+		im.part.abort()
+		im.part.clean()
+		im.part = nil
+	}
+}
+
+// set gives the tenant its configuration and its workspaces, once.
+func (im *tenantImporter) set() error {
+	s := im.settings
+	if s == nil {
+		return nil
+	}
+	im.settings = nil
+	for n, some := range slices.Collect(slices.Chunk(s.GetWorkspaces(), importedAtOnce)) {
+		if err := im.ask(&nodev1.ImportSettings{Workspaces: some}, "workspaces", n); err != nil {
+			return err
+		}
+	}
+	if s.GetDefaultConfig() == nil {
+		return nil
+	}
+	return im.ask(&nodev1.ImportSettings{DefaultConfig: s.GetDefaultConfig()}, "config", 0)
+}
+
+// ask has the tenant take settings, under a key of its own.
+func (im *tenantImporter) ask(m *nodev1.ImportSettings, what string, n int) error {
+	// Roles in workspaces that were not made cannot be checked without making them.
+	if m.ValidateOnly = im.spec.GetValidateOnly(); m.GetValidateOnly() && len(m.GetBindings()) > 0 {
+		m.Bindings = slices.DeleteFunc(slices.Clone(m.GetBindings()), func(b *v1.RoleBinding) bool { return b.GetGrant().GetWorkspace() != "" })
+	}
+	ctx, cancel := context.WithTimeout(im.ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	h, err := caller.NewHeader(ctx, "")
+	if err != nil {
+		return err
+	}
+	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf("%s/%d/%s", what, n, im.key)
+	_, err = im.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ImportSettings{ImportSettings: m}}, h)
+	return err
+}
