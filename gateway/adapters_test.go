@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"granary.dev/granary/gateway"
 )
 
 // pathValue is a part of a route that stands for anything.
@@ -16,7 +18,7 @@ var pathValue = regexp.MustCompile(`\{[a-z.]+\}`)
 func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
 	w := start(t)
 	client := httpClient(t, false)
-	patterns := w.gateway.AdapterPatterns()
+	patterns := gateway.AdapterRoutes()
 	if len(patterns) < 30 {
 		t.Fatalf("only %d routes: %v", len(patterns), patterns)
 	}

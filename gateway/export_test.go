@@ -1,12 +1,7 @@
 package gateway
 
 import (
-	"maps"
-	"slices"
 	"time"
-
-	"connectrpc.com/connect/v2"
-	"connectrpc.com/connect/v2/connectinprocess"
 
 	"granary.dev/granary/gateway/rpc"
 )
@@ -16,17 +11,5 @@ func (g *Gateway) SetIdleTimes(read, write time.Duration) {
 	g.idle = rpc.IdleTimes{Read: read, Write: write}
 }
 
-// EndGrace ends the time that a shutdown leaves to calls.
-func (g *Gateway) EndGrace() { g.EndCalls() }
-
 // StopTime is the time after which a shutdown cuts off what is left.
 func (g *Gateway) StopTime() time.Duration { return g.cfg.Grace + closeTime }
-
-// AdapterPatterns are the routes of other protocols, as [net/http.ServeMux] has them.
-func (g *Gateway) AdapterPatterns() []string {
-	var out []string
-	for _, adapter := range g.adapters() {
-		out = slices.AppendSeq(out, maps.Keys(adapter.Routes(connect.NewClient(connectinprocess.New(connect.NewServer())))))
-	}
-	return out
-}

@@ -53,7 +53,7 @@ func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 		if took := time.Since(begin); took > 0 {
 			t.Errorf("NOT_SERVING came after %v", took)
 		}
-		w.gateway.EndGrace()
+		w.gateway.EndCalls()
 		if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
 			t.Errorf("end: %v", err)
 		}

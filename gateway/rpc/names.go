@@ -68,3 +68,9 @@ func DocumentOwner(field, name string) (string, error) {
 	}
 	return owner, nil
 }
+
+// NormalizeKnowledgeBase is like [ParseKnowledgeBase], but replaces name with the full name.
+func NormalizeKnowledgeBase(field string, name *string) (id string, err error) {
+	id, *name, err = ParseKnowledgeBase(field, *name)
+	return id, err
+}

@@ -33,7 +33,12 @@ func ParsePageToken(token string, list ...string) (string, error) {
 	raw, err := base64.RawURLEncoding.DecodeString(token)
 	after, ok := strings.CutPrefix(string(raw), strings.Join(list, "\x00")+"\x00")
 	if err != nil || !ok || after == "" {
-		return "", Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+		return "", InvalidPageToken()
 	}
 	return after, nil
+}
+
+// InvalidPageToken is the error for a page token that is malformed, or belongs to another list.
+func InvalidPageToken() error {
+	return Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
 }

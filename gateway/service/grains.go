@@ -116,13 +116,7 @@ func (b *Backend) AskTenantWith(ctx context.Context, msg *nodev1.TenantCall, h *
 // ChangeTenant sends a tenant what answers with nothing but that it is done.
 func (b *Backend) ChangeTenant(ctx context.Context, msg *nodev1.TenantCall, key string) (*emptypb.Empty, error) {
 	reply, err := b.AskTenant(ctx, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDone() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &emptypb.Empty{}, nil
+	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 func ChangeGroupCall(change *nodev1.ChangeGroup) *nodev1.TenantCall {
@@ -184,11 +178,5 @@ func Forward[R any](ctx context.Context, s *Backend, req interface{ GetKnowledge
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if result(reply) == nil {
-		return nil, rpc.ErrReply
-	}
-	return result(reply), nil
+	return rpc.Result(result(reply), err)
 }

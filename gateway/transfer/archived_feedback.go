@@ -54,13 +54,7 @@ func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) 
 	defer cancel()
 	reply, err := e.AskKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{
 		ListFeedback: &v1.ListFeedbackRequest{PageSize: feedbackPage, PageToken: token}}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetFeedbackList() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetFeedbackList(), nil
+	return rpc.Result(reply.GetFeedbackList(), err)
 }
 
 func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {

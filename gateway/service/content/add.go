@@ -150,13 +150,7 @@ func (s documents) send(ctx context.Context, a addition, source *nodev1.SourceRe
 			Spec: a.spec, Source: source, ValidateOnly: a.validateOnly,
 		}},
 	}, a.key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetAddDocument() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetAddDocument(), nil
+	return rpc.Result(reply.GetAddDocument(), err)
 }
 
 // CheckURL checks the form only. Where the address leads is checked by the one

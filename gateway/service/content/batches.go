@@ -44,13 +44,7 @@ func (s documents) BatchCreateDocuments(ctx context.Context, req *v1.BatchCreate
 		call.Documents = append(call.Documents, add)
 	}
 	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocuments{AddDocuments: call}}, req.GetRequestId())
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetAdded() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetAdded(), nil
+	return rpc.Result(reply.GetAdded(), err)
 }
 
 // BatchCancelDocuments implements the service.
@@ -62,13 +56,7 @@ func (s documents) BatchCancelDocuments(ctx context.Context, req *v1.BatchCancel
 	key := rpc.TakeRequestID(&req.RequestId)
 	req.Parent = full
 	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchCancel{BatchCancel: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetCancelled() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetCancelled(), nil
+	return rpc.Result(reply.GetCancelled(), err)
 }
 
 // BatchChangeDocuments implements the service.
@@ -91,13 +79,7 @@ func (s documents) BatchChangeDocuments(ctx context.Context, req *v1.BatchChange
 	key := rpc.TakeRequestID(&req.RequestId)
 	req.Parent = full
 	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchChange{BatchChange: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetChanged() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetChanged(), nil
+	return rpc.Result(reply.GetChanged(), err)
 }
 
 // checkBatchChange refuses what is unclear: a list that happens to be empty must not mean all.

@@ -1,7 +1,6 @@
 package content
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -20,32 +19,16 @@ type connectors struct {
 	types []*v1.ConnectorType
 }
 
-// connectorOwner returns the id of the knowledge base in knowledgeBases/{kb}/connectors/{connector}.
-func connectorOwner(field, name string) (string, error) {
-	rest, ok := strings.CutPrefix(name, rpc.KnowledgeBasesPrefix)
-	owner, id, found := strings.Cut(rest, "/connectors/")
-	if !ok || !found || !rpc.ValidKnowledgeBase(id) || !rpc.ValidKnowledgeBase(owner) {
-		return "", rpc.Invalid(kb.ReasonRequestInvalid, field, "A connector name must have the form knowledgeBases/{knowledge base}/connectors/{connector}.")
-	}
-	return owner, nil
-}
-
 // normalizeParent expands a request's parent and returns its id. A stored connector that the request names must be in it.
 func normalizeParent(parent *string, c *v1.Connector) (id string, err error) {
 	if id, *parent, err = rpc.ParseKnowledgeBase("parent", *parent); err != nil || c.GetName() == "" {
 		return id, err
 	}
-	owner, err := connectorOwner("connector.name", c.GetName())
+	owner, err := childOwner("connector", "connector.name", c.GetName())
 	if err == nil && owner != id {
 		err = rpc.Invalid(kb.ReasonRequestInvalid, "connector.name", "The connector must belong to the knowledge base in parent.")
 	}
 	return id, err
-}
-
-// takeKey removes the idempotency key from a request, so that it is not part of the request's hash.
-func takeKey(field *string) (key string) {
-	key, *field = *field, ""
-	return key
 }
 
 // ListConnectorTypes implements the service.
@@ -59,24 +42,18 @@ func (s connectors) CreateConnector(ctx context.Context, req *v1.CreateConnector
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateConnector{CreateConnector: req}}, takeKey(&req.RequestId))
-	if err != nil || reply.GetConnector() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return &v1.CreateConnectorResponse{Connector: reply.GetConnector()}, nil
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateConnector{CreateConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.CreateConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
 }
 
 // GetConnector implements the service.
 func (s connectors) GetConnector(ctx context.Context, req *v1.GetConnectorRequest) (*v1.GetConnectorResponse, error) {
-	id, err := connectorOwner("name", req.GetName())
+	id, err := childOwner("connector", "name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetConnector{GetConnector: req}}, "")
-	if err != nil || reply.GetConnector() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return &v1.GetConnectorResponse{Connector: reply.GetConnector()}, nil
+	return &v1.GetConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
 }
 
 // ListConnectors implements the service.
@@ -86,62 +63,47 @@ func (s connectors) ListConnectors(ctx context.Context, req *v1.ListConnectorsRe
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListConnectors{ListConnectors: req}}, "")
-	if err != nil || reply.GetConnectors() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return reply.GetConnectors(), nil
+	return rpc.Result(reply.GetConnectors(), err)
 }
 
 // UpdateConnector implements the service.
 func (s connectors) UpdateConnector(ctx context.Context, req *v1.UpdateConnectorRequest) (*v1.UpdateConnectorResponse, error) {
-	id, err := connectorOwner("connector.name", req.GetConnector().GetName())
+	id, err := childOwner("connector", "connector.name", req.GetConnector().GetName())
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: req}}, takeKey(&req.RequestId))
-	if err != nil || reply.GetConnector() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return &v1.UpdateConnectorResponse{Connector: reply.GetConnector()}, nil
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.UpdateConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
 }
 
 // DeleteConnector implements the service.
 func (s connectors) DeleteConnector(ctx context.Context, req *v1.DeleteConnectorRequest) (*emptypb.Empty, error) {
-	id, err := connectorOwner("name", req.GetName())
+	id, err := childOwner("connector", "name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteConnector{DeleteConnector: req}}, takeKey(&req.RequestId))
-	if err != nil || reply.GetDone() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return &emptypb.Empty{}, nil
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteConnector{DeleteConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // RunConnector implements the service.
 func (s connectors) RunConnector(ctx context.Context, req *v1.RunConnectorRequest) (*v1.RunConnectorResponse, error) {
-	id, err := connectorOwner("name", req.GetName())
+	id, err := childOwner("connector", "name", req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunConnector{RunConnector: req}}, takeKey(&req.RequestId))
-	if err != nil || reply.GetConnectorRun() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return &v1.RunConnectorResponse{Run: reply.GetConnectorRun()}, nil
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunConnector{RunConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.RunConnectorResponse{Run: reply.GetConnectorRun()}, rpc.Check(reply.GetConnectorRun(), err)
 }
 
 // ListConnectorRuns implements the service.
 func (s connectors) ListConnectorRuns(ctx context.Context, req *v1.ListConnectorRunsRequest) (*v1.ListConnectorRunsResponse, error) {
-	id, err := connectorOwner("parent", req.GetParent())
+	id, err := childOwner("connector", "parent", req.GetParent())
 	if err != nil {
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListConnectorRuns{ListConnectorRuns: req}}, "")
-	if err != nil || reply.GetConnectorRuns() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return reply.GetConnectorRuns(), nil
+	return rpc.Result(reply.GetConnectorRuns(), err)
 }
 
 // CheckConnector implements the service.
@@ -151,10 +113,7 @@ func (s connectors) CheckConnector(ctx context.Context, req *v1.CheckConnectorRe
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CheckConnector{CheckConnector: req}}, "")
-	if err != nil || reply.GetDone() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
-	}
-	return &v1.CheckConnectorResponse{}, nil
+	return &v1.CheckConnectorResponse{}, rpc.Check(reply.GetDone(), err)
 }
 
 // PreviewConnector implements the service.
@@ -164,8 +123,15 @@ func (s connectors) PreviewConnector(ctx context.Context, req *v1.PreviewConnect
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewConnector{PreviewConnector: req}}, "")
-	if err != nil || reply.GetConnectorPreview() == nil {
-		return nil, cmp.Or[error](err, rpc.ErrReply)
+	return rpc.Result(reply.GetConnectorPreview(), err)
+}
+
+// childOwner returns the id of the knowledge base in knowledgeBases/{kb}/{kind}s/{id}.
+func childOwner(kind, field, name string) (string, error) {
+	rest, ok := strings.CutPrefix(name, rpc.KnowledgeBasesPrefix)
+	owner, id, found := strings.Cut(rest, "/"+kind+"s/")
+	if !ok || !found || !rpc.ValidKnowledgeBase(id) || !rpc.ValidKnowledgeBase(owner) {
+		return "", rpc.Invalid(kb.ReasonRequestInvalid, field, "A %[1]s name must have the form knowledgeBases/{knowledge base}/%[1]ss/{%[1]s}.", kind)
 	}
-	return reply.GetConnectorPreview(), nil
+	return owner, nil
 }

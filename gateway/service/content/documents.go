@@ -20,31 +20,21 @@ type documents struct{ *service.Backend }
 func (s documents) GetDocument(ctx context.Context, req *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
 	out, err := s.document(ctx, req.GetName(),
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	return &v1.GetDocumentResponse{Document: out}, nil
+	return &v1.GetDocumentResponse{Document: out}, err
 }
 
 // ListDocuments implements the service.
 func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsRequest) (*v1.ListDocumentsResponse, error) {
-	id, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
+	id, err := rpc.NormalizeKnowledgeBase("parent", &req.Parent)
 	if err != nil {
 		return nil, err
 	}
-	req.Parent = full
 	if err := s.RequireUpgradeFor(req.GetFilter(), req.GetOrderBy()); err != nil {
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{ListDocuments: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDocuments() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDocuments(), nil
+	return rpc.Result(reply.GetDocuments(), err)
 }
 
 // DeleteDocument implements the service.
@@ -53,33 +43,22 @@ func (s documents) DeleteDocument(ctx context.Context, req *v1.DeleteDocumentReq
 	if err != nil {
 		return nil, err
 	}
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	reply, err := s.AskKnowledgeBase(ctx, owner,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDone() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &emptypb.Empty{}, nil
+	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // UpdateDocument implements the service.
 func (s documents) UpdateDocument(ctx context.Context, req *v1.UpdateDocumentRequest) (*v1.UpdateDocumentResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	owner, err := rpc.DocumentOwner("document.name", req.GetDocument().GetName())
 	if err != nil {
 		return nil, err
 	}
 	out, err := s.documentOf(ctx, owner,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.UpdateDocumentResponse{Document: out}, nil
+	return &v1.UpdateDocumentResponse{Document: out}, err
 }
 
 // BatchDeleteDocuments implements the service.
@@ -95,13 +74,7 @@ func (s documents) BatchDeleteDocuments(ctx context.Context, req *v1.BatchDelete
 	req.Parent, req.RequestId = full, ""
 	reply, err := s.AskKnowledgeBase(ctx, id,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchDelete{BatchDelete: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDeleted() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDeleted(), nil
+	return rpc.Result(reply.GetDeleted(), err)
 }
 
 // allDocumentsOf refuses names of what is no document of this knowledge base.
@@ -116,26 +89,18 @@ func allDocumentsOf(id, field string, names []string) error {
 
 // CancelDocument implements the service.
 func (s documents) CancelDocument(ctx context.Context, req *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	out, err := s.document(ctx, req.GetName(),
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CancelDocument{CancelDocument: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.CancelDocumentResponse{Document: out}, nil
+	return &v1.CancelDocumentResponse{Document: out}, err
 }
 
 // ReprocessDocument implements the service.
 func (s documents) ReprocessDocument(ctx context.Context, req *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	out, err := s.document(ctx, req.GetName(),
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{ReprocessDocument: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.ReprocessDocumentResponse{Document: out}, nil
+	return &v1.ReprocessDocumentResponse{Document: out}, err
 }
 
 // ListChunks implements the service.
@@ -146,13 +111,7 @@ func (s documents) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*
 	}
 	reply, err := s.AskKnowledgeBase(ctx, owner,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetChunks() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetChunks(), nil
+	return rpc.Result(reply.GetChunks(), err)
 }
 
 // GetDocumentText implements the service.
@@ -163,11 +122,8 @@ func (s documents) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextR
 	}
 	reply, err := s.AskKnowledgeBase(ctx, owner,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetText{GetText: req}}, "")
-	if err != nil {
+	if err := rpc.Check(reply.GetText(), err); err != nil {
 		return nil, err
-	}
-	if reply.GetText() == nil {
-		return nil, rpc.ErrReply
 	}
 	if req.GetFormat() == v1.TextFormat_TEXT_FORMAT_MARKDOWN && reply.GetText().GetFormat() != req.GetFormat() {
 		return nil, kb.UpgradeUnfinished() // a node of an earlier release ignored the field
@@ -186,11 +142,5 @@ func (s documents) document(ctx context.Context, name string, msg *nodev1.Knowle
 // documentOf asks a knowledge base for what is answered with a document.
 func (s documents) documentOf(ctx context.Context, owner string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.Document, error) {
 	reply, err := s.AskKnowledgeBase(ctx, owner, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDocument() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDocument(), nil
+	return rpc.Result(reply.GetDocument(), err)
 }

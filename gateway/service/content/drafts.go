@@ -48,42 +48,23 @@ func (s drafts) CreateDraft(ctx context.Context, req *v1.CreateDraftRequest) (*v
 	key := req.GetRequestId()
 	req.Parent, req.RequestId = full, ""
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateDraft{CreateDraft: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDraft() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.CreateDraftResponse{Draft: reply.GetDraft()}, nil
+	return &v1.CreateDraftResponse{Draft: reply.GetDraft()}, rpc.Check(reply.GetDraft(), err)
 }
 
 // GetDraft implements the service.
 func (s drafts) GetDraft(ctx context.Context, req *v1.GetDraftRequest) (*v1.GetDraftResponse, error) {
 	reply, err := s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDraft{GetDraft: req}})
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDraft() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.GetDraftResponse{Draft: reply.GetDraft()}, nil
+	return &v1.GetDraftResponse{Draft: reply.GetDraft()}, rpc.Check(reply.GetDraft(), err)
 }
 
 // ListDrafts implements the service.
 func (s drafts) ListDrafts(ctx context.Context, req *v1.ListDraftsRequest) (*v1.ListDraftsResponse, error) {
-	id, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
+	id, err := rpc.NormalizeKnowledgeBase("parent", &req.Parent)
 	if err != nil {
 		return nil, err
 	}
-	req.Parent = full
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDrafts() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDrafts(), nil
+	return rpc.Result(reply.GetDrafts(), err)
 }
 
 // AddDraftSource implements the service.
@@ -111,13 +92,7 @@ func (s drafts) AddDraftSource(ctx context.Context, req *v1.AddDraftSourceReques
 	case err == nil && !add.keyed: // else the same request may come again
 		s.DeleteBlobs(ctx, parts...)
 	}
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDraftSource() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDraftSource(), nil
+	return rpc.Result(reply.GetDraftSource(), err)
 }
 
 // draftSource stores the bytes of a source; parts are the blobs they came in.
@@ -158,39 +133,20 @@ func (s drafts) RemoveDraftSource(ctx context.Context, req *v1.RemoveDraftSource
 // PreviewDraft implements the service.
 func (s drafts) PreviewDraft(ctx context.Context, req *v1.PreviewDraftRequest) (*v1.PreviewDraftResponse, error) {
 	reply, err := s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewDraft{PreviewDraft: req}})
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDraftPreview() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDraftPreview(), nil
+	return rpc.Result(reply.GetDraftPreview(), err)
 }
 
 // EstimateDraft implements the service.
 func (s drafts) EstimateDraft(ctx context.Context, req *v1.EstimateDraftRequest) (*v1.EstimateDraftResponse, error) {
 	reply, err := s.ask(ctx, "name", req.GetName(), "", &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EstimateDraft{EstimateDraft: req}})
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDraftEstimate() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDraftEstimate(), nil
+	return rpc.Result(reply.GetDraftEstimate(), err)
 }
 
 // CommitDraft implements the service.
 func (s drafts) CommitDraft(ctx context.Context, req *v1.CommitDraftRequest) (*v1.CommitDraftResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	reply, err := s.ask(ctx, "name", req.GetName(), key, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CommitDraft{CommitDraft: req}})
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDraftCommitted() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDraftCommitted(), nil
+	return rpc.Result(reply.GetDraftCommitted(), err)
 }
 
 // DeleteDraft implements the service.
@@ -199,11 +155,5 @@ func (s drafts) DeleteDraft(ctx context.Context, req *v1.DeleteDraftRequest) (*e
 }
 
 func (s drafts) done(reply *nodev1.KnowledgeBaseReply, err error) (*emptypb.Empty, error) {
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDone() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &emptypb.Empty{}, nil
+	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }

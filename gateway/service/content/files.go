@@ -204,7 +204,7 @@ func (s Files) ListFiles(ctx context.Context, req *v1.ListFilesRequest) (*v1.Lis
 	if t := req.GetPageToken(); t != "" {
 		id, err := base64.RawURLEncoding.DecodeString(t)
 		if err != nil || len(id) < 2 || id[0] != 'f' {
-			return nil, rpc.Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+			return nil, rpc.InvalidPageToken()
 		}
 		after = string(id[1:])
 	}
@@ -269,13 +269,7 @@ func (s Files) DeleteFile(ctx context.Context, req *v1.DeleteFileRequest) (*empt
 	key := rpc.TakeRequestID(&req.RequestId)
 	req.Name = rpc.FilesPrefix + strings.TrimPrefix(req.GetName(), rpc.FilesPrefix)
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDone() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &emptypb.Empty{}, nil
+	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // NewFiles returns the service, which exports and imports use too.

@@ -23,8 +23,7 @@ func (s knowledgeBases) ListRevisions(ctx context.Context, req *v1.ListRevisions
 
 // RestoreKnowledgeBase implements the service.
 func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Restore{Restore: req}},
 		key, (*nodev1.KnowledgeBaseReply).GetRestored)
 	if err != nil {
@@ -72,21 +71,14 @@ func (s knowledgeBases) erasedSince(ctx context.Context, req *v1.RestoreKnowledg
 	return erased, nil
 }
 
-// askNamed is [knowledgeBases.named] for any kind of result.
+// askNamed normalizes the name in a request, and returns the result of that knowledge base.
 func askNamed[T any](ctx context.Context, s knowledgeBases, name *string, msg *nodev1.KnowledgeBaseCall, key string,
 	result func(*nodev1.KnowledgeBaseReply) *T,
 ) (*T, error) {
-	id, full, err := rpc.ParseKnowledgeBase("name", *name)
+	id, err := rpc.NormalizeKnowledgeBase("name", name)
 	if err != nil {
 		return nil, err
 	}
-	*name = full
 	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if result(reply) == nil {
-		return nil, rpc.ErrReply
-	}
-	return result(reply), nil
+	return rpc.Result(result(reply), err)
 }

@@ -23,45 +23,30 @@ type knowledgeBases struct{ *service.Backend }
 
 // CreateKnowledgeBase implements the service.
 func (s knowledgeBases) CreateKnowledgeBase(ctx context.Context, req *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
+	key := rpc.TakeRequestID(&req.RequestId)
 	out, err := s.knowledgeBase(ctx, req.GetKnowledgeBaseId(),
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.CreateKnowledgeBaseResponse{KnowledgeBase: out}, nil
+	return &v1.CreateKnowledgeBaseResponse{KnowledgeBase: out}, err
 }
 
 // GetKnowledgeBase implements the service.
 func (s knowledgeBases) GetKnowledgeBase(ctx context.Context, req *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error) {
-	id, full, err := rpc.ParseKnowledgeBase("name", req.GetName())
+	id, err := rpc.NormalizeKnowledgeBase("name", &req.Name)
 	if err != nil {
 		return nil, err
 	}
-	req.Name = full
 	out, err := s.knowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	return &v1.GetKnowledgeBaseResponse{KnowledgeBase: out}, nil
+	return &v1.GetKnowledgeBaseResponse{KnowledgeBase: out}, err
 }
 
 // CheckKnowledgeBase implements the service.
 func (s knowledgeBases) CheckKnowledgeBase(ctx context.Context, req *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error) {
-	id, full, err := rpc.ParseKnowledgeBase("name", req.GetName())
+	id, err := rpc.NormalizeKnowledgeBase("name", &req.Name)
 	if err != nil {
 		return nil, err
 	}
-	req.Name = full
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetChecked() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetChecked(), nil
+	return rpc.Result(reply.GetChecked(), err)
 }
 
 // ListKnowledgeBases implements the service.
@@ -70,11 +55,8 @@ func (s knowledgeBases) ListKnowledgeBases(ctx context.Context, req *v1.ListKnow
 		req.PageSize = min(req.GetPageSize(), fullPage) // 0 is fewer
 	}
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: req}}, "")
-	if err != nil {
+	if err := rpc.Check(reply.GetList(), err); err != nil {
 		return nil, err
-	}
-	if reply.GetList() == nil {
-		return nil, rpc.ErrReply
 	}
 	if req.GetFull() {
 		return reply.GetList(), s.fill(ctx, reply.GetList())
@@ -119,10 +101,7 @@ func (s knowledgeBases) UpdateKnowledgeBase(ctx context.Context, req *v1.UpdateK
 	key := req.GetRequestId()
 	req.KnowledgeBase.Name, req.RequestId = full, ""
 	out, err := s.knowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.UpdateKnowledgeBaseResponse{KnowledgeBase: out}, nil
+	return &v1.UpdateKnowledgeBaseResponse{KnowledgeBase: out}, err
 }
 
 // DeleteKnowledgeBase implements the service.
@@ -134,76 +113,38 @@ func (s knowledgeBases) DeleteKnowledgeBase(ctx context.Context, req *v1.DeleteK
 	key := req.GetRequestId()
 	req.Name, req.RequestId = full, ""
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDone() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &emptypb.Empty{}, nil
+	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // RebuildKnowledgeBase implements the service.
 func (s knowledgeBases) RebuildKnowledgeBase(ctx context.Context, req *v1.RebuildKnowledgeBaseRequest) (*v1.RebuildKnowledgeBaseResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
-	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.RebuildKnowledgeBaseResponse{KnowledgeBase: out}, nil
+	key := rpc.TakeRequestID(&req.RequestId)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	return &v1.RebuildKnowledgeBaseResponse{KnowledgeBase: out}, err
 }
 
 // ControlRebuild implements the service.
 func (s knowledgeBases) ControlRebuild(ctx context.Context, req *v1.ControlRebuildRequest) (*v1.ControlRebuildResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
-	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{ControlRebuild: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.ControlRebuildResponse{KnowledgeBase: out}, nil
+	key := rpc.TakeRequestID(&req.RequestId)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{ControlRebuild: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	return &v1.ControlRebuildResponse{KnowledgeBase: out}, err
 }
 
 // PromoteRebuild implements the service.
 func (s knowledgeBases) PromoteRebuild(ctx context.Context, req *v1.PromoteRebuildRequest) (*v1.PromoteRebuildResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
-	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.PromoteRebuildResponse{KnowledgeBase: out}, nil
+	key := rpc.TakeRequestID(&req.RequestId)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	return &v1.PromoteRebuildResponse{KnowledgeBase: out}, err
 }
 
 // RollBackKnowledgeBase implements the service.
 func (s knowledgeBases) RollBackKnowledgeBase(ctx context.Context, req *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error) {
-	key := req.GetRequestId()
-	req.RequestId = ""
-	out, err := s.named(ctx, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.RollBackKnowledgeBaseResponse{KnowledgeBase: out}, nil
-}
-
-// named asks the knowledge base of a request's name, which is in full from then on.
-func (s knowledgeBases) named(ctx context.Context, name *string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.KnowledgeBase, error) {
-	id, full, err := rpc.ParseKnowledgeBase("name", *name)
-	if err != nil {
-		return nil, err
-	}
-	*name = full
-	return s.knowledgeBase(ctx, id, msg, key)
+	key := rpc.TakeRequestID(&req.RequestId)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	return &v1.RollBackKnowledgeBaseResponse{KnowledgeBase: out}, err
 }
 
 func (s knowledgeBases) knowledgeBase(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.KnowledgeBase, error) {
 	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetKnowledgeBase() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetKnowledgeBase(), nil
+	return rpc.Result(reply.GetKnowledgeBase(), err)
 }

@@ -225,11 +225,5 @@ func (s events) ListDocumentEvents(ctx context.Context, req *v1.ListDocumentEven
 	}
 	reply, err := s.AskKnowledgeBase(ctx, owner,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocumentEvents{ListDocumentEvents: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetDocumentEvents() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetDocumentEvents(), nil
+	return rpc.Result(reply.GetDocumentEvents(), err)
 }

@@ -25,13 +25,7 @@ type tenantAdmin struct{ operations }
 // ask sends an operation to any tenant, in the operator's name.
 func (s tenantAdmin) ask(ctx context.Context, name string, msg *nodev1.TenantCall, key string) (*v1.Tenant, error) {
 	reply, err := s.askAny(ctx, name, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetTenant() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetTenant(), nil
+	return rpc.Result(reply.GetTenant(), err)
 }
 
 func (s tenantAdmin) askAny(ctx context.Context, name string, msg *nodev1.TenantCall, key string) (*nodev1.TenantReply, error) {
@@ -53,10 +47,7 @@ func (s tenantAdmin) CreateTenant(ctx context.Context, req *v1.CreateTenantReque
 		return s.onboard(ctx, req)
 	}
 	t, err := s.ask(ctx, req.GetTenantId(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateTenant{CreateTenant: req}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
-		return nil, err
-	}
-	return &v1.CreateTenantResponse{Tenant: t}, nil
+	return &v1.CreateTenantResponse{Tenant: t}, err
 }
 
 // onboard creates a tenant with its first admin key. As in CreateApiKey, the secret stays in the gateway.
@@ -85,10 +76,7 @@ func (s tenantAdmin) onboard(ctx context.Context, req *v1.CreateTenantRequest) (
 // DescribeTenant implements the service.
 func (s tenantAdmin) DescribeTenant(ctx context.Context, req *v1.DescribeTenantRequest) (*v1.DescribeTenantResponse, error) {
 	t, err := s.ask(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_DescribeTenant{DescribeTenant: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	return &v1.DescribeTenantResponse{Tenant: t}, nil
+	return &v1.DescribeTenantResponse{Tenant: t}, err
 }
 
 // DescribeTenantUsage implements the service.
@@ -97,13 +85,7 @@ func (s tenantAdmin) DescribeTenantUsage(ctx context.Context, req *v1.DescribeTe
 		return nil, err
 	}
 	reply, err := s.askAny(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &v1.GetUsageRequest{}}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetUsage() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.DescribeTenantUsageResponse{Usage: reply.GetUsage()}, nil
+	return &v1.DescribeTenantUsageResponse{Usage: reply.GetUsage()}, rpc.Check(reply.GetUsage(), err)
 }
 
 // exists refuses a tenant that does not: it has used nothing, and shows nothing.
@@ -118,43 +100,28 @@ func (s tenantAdmin) RecountTenantUsage(ctx context.Context, req *v1.RecountTena
 		return nil, err
 	}
 	reply, err := s.askAny(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_RecountUsage{RecountUsage: &v1.RecountUsageRequest{}}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetRecount() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.RecountTenantUsageResponse{Recounts: reply.GetRecount().GetRecounts()}, nil
+	return &v1.RecountTenantUsageResponse{Recounts: reply.GetRecount().GetRecounts()}, rpc.Check(reply.GetRecount(), err)
 }
 
 // UpdateTenant implements the service.
 func (s tenantAdmin) UpdateTenant(ctx context.Context, req *v1.UpdateTenantRequest) (*v1.UpdateTenantResponse, error) {
 	s.record(ctx, slog.String("tenant", req.GetName()), slog.String("tier", req.GetTier()))
 	t, err := s.ask(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateTenant{UpdateTenant: req}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
-		return nil, err
-	}
-	return &v1.UpdateTenantResponse{Tenant: t}, nil
+	return &v1.UpdateTenantResponse{Tenant: t}, err
 }
 
 // SuspendTenant implements the service.
 func (s tenantAdmin) SuspendTenant(ctx context.Context, req *v1.SuspendTenantRequest) (*v1.SuspendTenantResponse, error) {
 	s.record(ctx, slog.String("tenant", req.GetName()))
 	t, err := s.ask(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_SuspendTenant{SuspendTenant: req}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
-		return nil, err
-	}
-	return &v1.SuspendTenantResponse{Tenant: t}, nil
+	return &v1.SuspendTenantResponse{Tenant: t}, err
 }
 
 // ResumeTenant implements the service.
 func (s tenantAdmin) ResumeTenant(ctx context.Context, req *v1.ResumeTenantRequest) (*v1.ResumeTenantResponse, error) {
 	s.record(ctx, slog.String("tenant", req.GetName()))
 	t, err := s.ask(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_ResumeTenant{ResumeTenant: req}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
-		return nil, err
-	}
-	return &v1.ResumeTenantResponse{Tenant: t}, nil
+	return &v1.ResumeTenantResponse{Tenant: t}, err
 }
 
 // DeleteTenant implements the service. It answers when the deletion is in force on every
@@ -175,10 +142,7 @@ func (s tenantAdmin) DeleteTenant(ctx context.Context, req *v1.DeleteTenantReque
 func (s tenantAdmin) UndeleteTenant(ctx context.Context, req *v1.UndeleteTenantRequest) (*v1.UndeleteTenantResponse, error) {
 	s.record(ctx, slog.String("tenant", req.GetName()))
 	t, err := s.ask(ctx, req.GetName(), &nodev1.TenantCall{Operation: &nodev1.TenantCall_UndeleteTenant{UndeleteTenant: req}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
-		return nil, err
-	}
-	return &v1.UndeleteTenantResponse{Tenant: t}, nil
+	return &v1.UndeleteTenantResponse{Tenant: t}, err
 }
 
 // ListTenants implements the service. Each tenant of a page tells of itself;

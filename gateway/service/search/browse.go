@@ -20,13 +20,7 @@ func (s searches) Suggest(ctx context.Context, req *v1.SuggestRequest) (*v1.Sugg
 		return nil, err
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Suggest{Suggest: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetSuggestions() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetSuggestions(), nil
+	return rpc.Result(reply.GetSuggestions(), err)
 }
 
 // ListFacets implements the service.
@@ -48,11 +42,5 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 		}
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFacets{ListFacets: call}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetFacets() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetFacets(), nil
+	return rpc.Result(reply.GetFacets(), err)
 }

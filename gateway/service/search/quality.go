@@ -27,10 +27,7 @@ func (s qualities) ListUnansweredQuestions(ctx context.Context, req *v1.ListUnan
 func (s qualities) DeleteUnansweredQuestions(ctx context.Context, req *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error) {
 	_, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetDone,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{DeleteUnanswered: req}})
-	if err != nil {
-		return nil, err
-	}
-	return &v1.DeleteUnansweredQuestionsResponse{}, nil
+	return &v1.DeleteUnansweredQuestionsResponse{}, err
 }
 
 // ListTestQuestions implements the service.
@@ -43,30 +40,21 @@ func (s qualities) ListTestQuestions(ctx context.Context, req *v1.ListTestQuesti
 func (s qualities) SuggestTestQuestions(ctx context.Context, req *v1.SuggestTestQuestionsRequest) (*v1.SuggestTestQuestionsResponse, error) {
 	set, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTestQuestions,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SuggestTestQuestions{SuggestTestQuestions: req}})
-	if err != nil {
-		return nil, err
-	}
-	return &v1.SuggestTestQuestionsResponse{Questions: set.GetQuestions()}, nil
+	return &v1.SuggestTestQuestionsResponse{Questions: set.GetQuestions()}, err
 }
 
 // SetTestQuestions implements the service.
 func (s qualities) SetTestQuestions(ctx context.Context, req *v1.SetTestQuestionsRequest) (*v1.SetTestQuestionsResponse, error) {
 	set, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestQuestions,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_SetTestQuestions{SetTestQuestions: &nodev1.SetTestQuestions{Questions: req.GetQuestions()}}})
-	if err != nil {
-		return nil, err
-	}
-	return &v1.SetTestQuestionsResponse{Questions: set.GetQuestions()}, nil
+	return &v1.SetTestQuestionsResponse{Questions: set.GetQuestions()}, err
 }
 
 // DeleteTestQuestions implements the service.
 func (s qualities) DeleteTestQuestions(ctx context.Context, req *v1.DeleteTestQuestionsRequest) (*v1.DeleteTestQuestionsResponse, error) {
 	_, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetDone,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteTestQuestions{DeleteTestQuestions: req}})
-	if err != nil {
-		return nil, err
-	}
-	return &v1.DeleteTestQuestionsResponse{}, nil
+	return &v1.DeleteTestQuestionsResponse{}, err
 }
 
 // ListTestRuns implements the service.
@@ -79,8 +67,5 @@ func (s qualities) ListTestRuns(ctx context.Context, req *v1.ListTestRunsRequest
 func (s qualities) GetTestRun(ctx context.Context, req *v1.GetTestRunRequest) (*v1.GetTestRunResponse, error) {
 	run, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetTestRun,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetTestRun{GetTestRun: req}})
-	if err != nil {
-		return nil, err
-	}
-	return &v1.GetTestRunResponse{Run: run}, nil
+	return &v1.GetTestRunResponse{Run: run}, err
 }

@@ -33,10 +33,7 @@ func (s qualities) CreateTestRun(ctx context.Context, req *v1.CreateTestRunReque
 	}
 	run, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestRun, &nodev1.KnowledgeBaseCall{
 		Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: testRunOf(set, trials)}}})
-	if err != nil {
-		return nil, err
-	}
-	return &v1.CreateTestRunResponse{Run: run}, nil
+	return &v1.CreateTestRunResponse{Run: run}, err
 }
 
 // trial is how the search for one test question went.

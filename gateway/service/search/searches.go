@@ -27,11 +27,8 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 		return s.searchMany(ctx, req)
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}}, "")
-	if err != nil {
+	if err := rpc.Check(reply.GetSearch(), err); err != nil {
 		return nil, err
-	}
-	if reply.GetSearch() == nil {
-		return nil, rpc.ErrReply
 	}
 	if (req.GetAsOfRevision() != 0 || req.GetGeneration() != 0) && reply.GetSearch().GetCurrentRevision() == 0 {
 		return nil, kb.UpgradeUnfinished() // a node of the release before has searched the present
@@ -59,28 +56,15 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
 		GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}}, req.GetRequestId())
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetFeedback() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.GiveFeedbackResponse{Feedback: reply.GetFeedback()}, nil
+	return &v1.GiveFeedbackResponse{Feedback: reply.GetFeedback()}, rpc.Check(reply.GetFeedback(), err)
 }
 
 // ListFeedback implements the service.
 func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error) {
-	id, full, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
+	id, err := rpc.NormalizeKnowledgeBase("knowledge_base", &req.KnowledgeBase)
 	if err != nil {
 		return nil, err
 	}
-	req.KnowledgeBase = full
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{ListFeedback: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetFeedbackList() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetFeedbackList(), nil
+	return rpc.Result(reply.GetFeedbackList(), err)
 }

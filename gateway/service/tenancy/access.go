@@ -47,11 +47,8 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 	}
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateKey{
 		CreateKey: &nodev1.CreateKey{Request: req, Id: k.ID, Mac: k.MAC(s.cfg.KeyPepper)}}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
+	if err := rpc.Check(reply.GetKey(), err); err != nil {
 		return nil, err
-	}
-	if reply.GetKey() == nil {
-		return nil, rpc.ErrReply
 	}
 	if name := reply.GetKey().GetName(); name != rpc.ApiKeysPrefix+k.ID { // of the first request under its key
 		return nil, kb.Errorf(kb.CodeAlreadyExists, kb.ReasonKeyExists,
@@ -65,25 +62,13 @@ func (s access) CreateApiKey(ctx context.Context, req *v1.CreateApiKeyRequest) (
 // GetApiKey implements the service.
 func (s access) GetApiKey(ctx context.Context, req *v1.GetApiKeyRequest) (*v1.GetApiKeyResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetKey{GetKey: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetKey() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.GetApiKeyResponse{ApiKey: reply.GetKey()}, nil
+	return &v1.GetApiKeyResponse{ApiKey: reply.GetKey()}, rpc.Check(reply.GetKey(), err)
 }
 
 // ListApiKeys implements the service.
 func (s access) ListApiKeys(ctx context.Context, req *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListKeys{ListKeys: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetKeys() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetKeys(), nil
+	return rpc.Result(reply.GetKeys(), err)
 }
 
 // RevokeApiKey implements the service.
@@ -111,51 +96,30 @@ func (s access) RemoveRoleBinding(ctx context.Context, req *v1.RemoveRoleBinding
 // ListRoleBindings implements the service.
 func (s access) ListRoleBindings(ctx context.Context, req *v1.ListRoleBindingsRequest) (*v1.ListRoleBindingsResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListRoles{ListRoles: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetRoles() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetRoles(), nil
+	return rpc.Result(reply.GetRoles(), err)
 }
 
 func (s access) workspace(ctx context.Context, msg *nodev1.TenantCall, key string) (*v1.Workspace, error) {
 	reply, err := s.AskTenant(ctx, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetWorkspace() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetWorkspace(), nil
+	return rpc.Result(reply.GetWorkspace(), err)
 }
 
 // CreateWorkspace implements the service.
 func (s access) CreateWorkspace(ctx context.Context, req *v1.CreateWorkspaceRequest) (*v1.CreateWorkspaceResponse, error) {
 	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateWorkspace{CreateWorkspace: req}}, rpc.TakeRequestID(&req.RequestId))
-	if err != nil {
-		return nil, err
-	}
-	return &v1.CreateWorkspaceResponse{Workspace: w}, nil
+	return &v1.CreateWorkspaceResponse{Workspace: w}, err
 }
 
 // GetWorkspace implements the service.
 func (s access) GetWorkspace(ctx context.Context, req *v1.GetWorkspaceRequest) (*v1.GetWorkspaceResponse, error) {
 	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWorkspace{GetWorkspace: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	return &v1.GetWorkspaceResponse{Workspace: w}, nil
+	return &v1.GetWorkspaceResponse{Workspace: w}, err
 }
 
 // UpdateWorkspace implements the service.
 func (s access) UpdateWorkspace(ctx context.Context, req *v1.UpdateWorkspaceRequest) (*v1.UpdateWorkspaceResponse, error) {
 	w, err := s.workspace(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: req.GetWorkspace()}}, req.GetRequestId())
-	if err != nil {
-		return nil, err
-	}
-	return &v1.UpdateWorkspaceResponse{Workspace: w}, nil
+	return &v1.UpdateWorkspaceResponse{Workspace: w}, err
 }
 
 // DeleteWorkspace implements the service.
@@ -166,11 +130,5 @@ func (s access) DeleteWorkspace(ctx context.Context, req *v1.DeleteWorkspaceRequ
 // ListWorkspaces implements the service.
 func (s access) ListWorkspaces(ctx context.Context, req *v1.ListWorkspacesRequest) (*v1.ListWorkspacesResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWorkspaces{ListWorkspaces: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetWorkspaces() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetWorkspaces(), nil
+	return rpc.Result(reply.GetWorkspaces(), err)
 }

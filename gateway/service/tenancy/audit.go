@@ -83,7 +83,7 @@ func (s auditLogs) list(ctx context.Context, tenant string, f *v1.AuditFilter, s
 		var p auditCursor
 		raw, err := base64.RawURLEncoding.DecodeString(at)
 		if err != nil || json.Unmarshal(raw, &p) != nil || p.S == "" {
-			return nil, rpc.Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+			return nil, rpc.InvalidPageToken()
 		}
 		q.After = journal.AccessPosition{Time: time.UnixMicro(p.T), Stream: p.S, Seq: p.N}
 	}

@@ -77,7 +77,7 @@ func (s erasures) ListTenantErasures(ctx context.Context, req *v1.ListTenantEras
 func (s erasures) list(ctx context.Context, q journal.ReceiptQuery, size int32, token string) ([]*v1.ErasureReceipt, string, error) {
 	after, err := rpc.ParsePageToken(token, "receipts", q.Tenant, q.KnowledgeBase)
 	if err == nil && after != "" && json.Unmarshal([]byte(after), &q.After) != nil {
-		err = rpc.Invalid(kb.ReasonPageTokenInvalid, "page_token", "The page token is invalid for this list. Start again without a page token.")
+		err = rpc.InvalidPageToken()
 	}
 	if err != nil || s.cfg.Receipts == nil {
 		return nil, "", err

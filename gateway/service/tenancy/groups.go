@@ -17,13 +17,7 @@ type groups struct{ *base }
 // askDirectory sends an operation to the caller's tenant, and takes its result out of the reply.
 func askDirectory[R any](ctx context.Context, s groups, key string, result func(*nodev1.TenantReply) *R, msg *nodev1.TenantCall) (*R, error) {
 	reply, err := s.AskTenant(ctx, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if result(reply) == nil {
-		return nil, rpc.ErrReply
-	}
-	return result(reply), nil
+	return rpc.Result(result(reply), err)
 }
 
 // SetGroup implements the service.

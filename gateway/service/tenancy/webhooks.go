@@ -42,13 +42,7 @@ func (s webhooks) record(ctx context.Context, msg *nodev1.TenantCall, key string
 		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Webhooks are not enabled on this server.")
 	}
 	reply, err := s.AskTenant(ctx, msg, key)
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetWebhook() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetWebhook(), nil
+	return rpc.Result(reply.GetWebhook(), err)
 }
 
 // secret is the text of a webhook's newest secret. The answer it goes into is kept nowhere.
@@ -72,22 +66,13 @@ func (s webhooks) CreateWebhook(ctx context.Context, req *v1.CreateWebhookReques
 // GetWebhook implements the service.
 func (s webhooks) GetWebhook(ctx context.Context, req *v1.GetWebhookRequest) (*v1.GetWebhookResponse, error) {
 	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetWebhook{GetWebhook: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	return &v1.GetWebhookResponse{Webhook: w.GetWebhook()}, nil
+	return &v1.GetWebhookResponse{Webhook: w.GetWebhook()}, err
 }
 
 // ListWebhooks implements the service.
 func (s webhooks) ListWebhooks(ctx context.Context, req *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhooks{ListWebhooks: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetWebhooks() == nil {
-		return nil, rpc.ErrReply
-	}
-	return reply.GetWebhooks(), nil
+	return rpc.Result(reply.GetWebhooks(), err)
 }
 
 // UpdateWebhook implements the service.
@@ -97,10 +82,7 @@ func (s webhooks) UpdateWebhook(ctx context.Context, req *v1.UpdateWebhookReques
 	}
 	key := rpc.TakeRequestID(&req.RequestId)
 	w, err := s.record(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWebhook{UpdateWebhook: req}}, key)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.UpdateWebhookResponse{Webhook: w.GetWebhook()}, nil
+	return &v1.UpdateWebhookResponse{Webhook: w.GetWebhook()}, err
 }
 
 // DeleteWebhook implements the service.
@@ -123,23 +105,14 @@ func (s webhooks) RotateWebhookSecret(ctx context.Context, req *v1.RotateWebhook
 // TestWebhook implements the service.
 func (s webhooks) TestWebhook(ctx context.Context, req *v1.TestWebhookRequest) (*v1.TestWebhookResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_TestWebhook{TestWebhook: req}}, "")
-	if err != nil {
-		return nil, err
-	}
-	if reply.GetWebhookDelivery() == nil {
-		return nil, rpc.ErrReply
-	}
-	return &v1.TestWebhookResponse{Delivery: reply.GetWebhookDelivery()}, nil
+	return &v1.TestWebhookResponse{Delivery: reply.GetWebhookDelivery()}, rpc.Check(reply.GetWebhookDelivery(), err)
 }
 
 // ListWebhookDeliveries implements the service.
 func (s webhooks) ListWebhookDeliveries(ctx context.Context, req *v1.ListWebhookDeliveriesRequest) (*v1.ListWebhookDeliveriesResponse, error) {
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListWebhookDeliveries{ListWebhookDeliveries: req}}, "")
-	if err != nil {
+	if err := rpc.Check(reply.GetWebhookDeliveries(), err); err != nil {
 		return nil, err
-	}
-	if reply.GetWebhookDeliveries() == nil {
-		return nil, rpc.ErrReply
 	}
 	list, err := s.visibleDeliveries(ctx, reply.GetWebhookDeliveries().GetDeliveries())
 	return &v1.ListWebhookDeliveriesResponse{Deliveries: list}, err
