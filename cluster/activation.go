@@ -15,9 +15,8 @@ import (
 // errNoGrain is what a Kind.New without a result counts as.
 var errNoGrain = errors.New("the kind's New returned no grain")
 
-// activation is one life of a grain: its mailbox, the protoactor actor that
-// wraps it, and its place in the registry, in one piece of memory because there
-// may be hundreds of thousands.
+// activation is one in-memory instance of a grain: its mailbox, its protoactor actor and its registry entry. They
+// share one allocation, because there may be hundreds of thousands.
 type activation struct {
 	node  *Node
 	kind  *Kind
@@ -116,8 +115,7 @@ func (a *activation) unpark(c *Call) {
 	a.touch()
 }
 
-// Receive is protoactor's. It stands between protoactor and the grain, so that
-// a panic stays in here.
+// Receive implements actor.Actor. It wraps the grain's Receive and recovers its panics.
 func (a *activation) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
@@ -130,8 +128,7 @@ func (a *activation) Receive(ctx actor.Context) {
 	}
 }
 
-// receive is the way of all but the first and the last message; without a
-// closure, since calls take it.
+// receive handles every message but the first and the last. It avoids a closure, because it is on the path of calls.
 func (a *activation) receive(ctx actor.Context) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -168,8 +165,8 @@ func (a *activation) deliver(ctx actor.Context) {
 	}
 }
 
-// HandleFailure is protoactor's: a child of the grain failed. A grain that
-// supervises its children itself is asked; else protoactor's default decides.
+// HandleFailure implements actor.SupervisorStrategy. It defers to the grain if that supervises its children, and
+// otherwise to protoactor's default.
 func (a *activation) HandleFailure(system *actor.ActorSystem, supervisor actor.Supervisor, child *actor.PID,
 	rs *actor.RestartStatistics, reason, message any,
 ) {
@@ -180,8 +177,7 @@ func (a *activation) HandleFailure(system *actor.ActorSystem, supervisor actor.S
 	strategy.HandleFailure(system, supervisor, child, rs, reason, message)
 }
 
-// failed ends a grain that panicked: the call in hand is answered, the rest
-// follows from the stop. The next call finds a fresh grain.
+// failed stops a grain that panicked, and fails the current call. The next call activates a new grain.
 func (a *activation) failed(reason any) {
 	a.mu.Lock()
 	c, first := a.current, !a.panicked
@@ -197,11 +193,9 @@ func (a *activation) failed(reason any) {
 	}
 }
 
-// finish takes the stopped grain out of the registry and answers or hands on
-// what it leaves. Queued calls go to a fresh activation if this one handled a
-// call, so that a passivation costs its callers nothing; a grain that stops
-// before its first call (it refused to live, or cannot start) sends them back,
-// so that Ask's back-off and limit of tries bound the attempts.
+// finish unregisters a stopped grain and disposes of its calls. Queued calls move to a new activation if this one
+// handled any call, so callers do not notice a passivation. Otherwise they are returned to Ask, whose backoff and
+// retry limit bound the attempts.
 func (a *activation) finish() {
 	heir, queued, parked := a.node.registry.retire(a)
 	for _, c := range parked {
@@ -214,12 +208,12 @@ func (a *activation) finish() {
 	if a.panickedAtStart() {
 		how = byPanic // to try again would only panic again
 	}
-	moved := !a.node.standing.Load().local(a.hash, a.id.Tenant)
+	moved := !a.node.snapshot.Load().local(a.hash, a.id.Tenant)
 	for _, c := range queued {
 		c.moved = moved
 		c.finish(how, nil, nil)
 	}
-	a.node.gone(a)
+	a.node.noteStopped(a)
 }
 
 func (a *activation) panickedAtStart() bool {
@@ -228,8 +222,7 @@ func (a *activation) panickedAtStart() bool {
 	return a.panicked && a.served == 0
 }
 
-// close ends the intake for good and gives what waits. The shard of a is
-// locked, a.mu is not.
+// close stops accepting calls and returns the waiting ones. The caller holds the shard's lock, but not a.mu.
 func (a *activation) close() (queued, parked []*Call) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

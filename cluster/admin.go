@@ -14,17 +14,16 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// What an operator asks of one node, from whichever node he is connected to.
+// These methods run an operator's request on a named node, through whichever node received it.
 
-// Drain has the node of that name give its share away and leave the cluster; it
-// returns when that has begun. Errors: [ErrLone], [ErrNoNode], [ErrNodeState], or
-// the network's.
+// Drain makes a node hand off its partitions and leave the cluster. It returns once that has begun. Errors:
+// [ErrSingleNode], [ErrNoNode], [ErrNodeState], or a network error.
 func (n *Node) Drain(ctx context.Context, node string) error {
 	_, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Drain{Drain: &nodev1.DrainNode{}}})
 	return err
 }
 
-// Describe tells how the node of that name is. Errors as of [Node.Drain].
+// Describe returns the status of a node. Errors are those of [Node.Drain].
 func (n *Node) Describe(ctx context.Context, node string) (*nodev1.NodeDescription, error) {
 	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Describe{Describe: &nodev1.DescribeNode{}}})
 	return r.GetDescription(), err
@@ -46,20 +45,19 @@ func (n *Node) DropCacheOn(ctx context.Context, node string, what *nodev1.DropCa
 const maxActivations = 10_000
 
 func (n *Node) adminOn(ctx context.Context, node string, r *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
-	if n.shared == nil || node == n.cfg.Name {
+	if n.membership == nil || node == n.cfg.Name {
 		return n.serveAdmin(ctx, r)
 	}
-	addr, ok := n.shared.addrOf(node)
+	addr, ok := n.membership.addrOf(node)
 	if !ok {
 		return nil, ErrNoNode
 	}
-	return n.shared.admin(ctx, addr, r)
+	return n.membership.admin(ctx, addr, r)
 }
 
-// addrOf finds a node by name: a member, or one that gossip knows of and that
-// takes no share.
-func (s *sharing) addrOf(node string) (string, bool) {
-	m, ok := s.node.standing.Load().view.Named(node)
+// addrOf returns the address of a member, or of a routing-only node that gossip knows.
+func (s *membership) addrOf(node string) (string, bool) {
+	m, ok := s.node.snapshot.Load().view.Named(node)
 	if ok && m.State.Active() {
 		return m.Addr, true
 	}
@@ -71,7 +69,7 @@ func (s *sharing) addrOf(node string) (string, bool) {
 	return "", false
 }
 
-func (s *sharing) admin(ctx context.Context, addr string, r *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
+func (s *membership) admin(ctx context.Context, addr string, r *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
 	out, err := s.client.Admin(ctx, addr, r)
 	if err != nil {
 		return nil, err
@@ -82,7 +80,7 @@ func (s *sharing) admin(ctx context.Context, addr string, r *nodev1.AdminRequest
 	return out, nil
 }
 
-// Admin serves what another node was asked by an operator.
+// Admin serves an operator's request that another node forwarded.
 func (h *server) Admin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
 	out, err := h.node.serveAdmin(ctx, r)
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -123,15 +121,15 @@ func (n *Node) serveAdmin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.
 	return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_Done{Done: &nodev1.Done{}}}, nil
 }
 
-// beginDrain lets the node leave; to ask again changes nothing.
+// beginDrain starts to leave the cluster. It is idempotent.
 func (n *Node) beginDrain() error {
 	switch {
-	case n.shared == nil:
-		return ErrLone
-	case n.shared.cfg.Routes:
-		return ErrNodeState // it has nothing to give away
+	case n.membership == nil:
+		return ErrSingleNode
+	case n.membership.cfg.Routes:
+		return ErrNodeState // it owns no partitions
 	}
-	n.shared.draining.Do(func() { close(n.shared.drain) })
+	n.membership.draining.Do(func() { close(n.membership.drain) })
 	return nil
 }
 
@@ -174,11 +172,11 @@ func (n *Node) description() *nodev1.NodeDescription {
 	runtime.ReadMemStats(&mem)
 	out := &nodev1.NodeDescription{Node: n.Self().String(), Started: timestamppb.New(n.epoch), Activations: n.alive.Load(),
 		Goroutines: int64(runtime.NumGoroutine()), HeapBytes: int64(mem.HeapAlloc), Healthy: true, Phase: "inside", LeaseValid: true}
-	s := n.shared
+	s := n.membership
 	if s == nil {
 		return out
 	}
-	now := n.standing.Load()
+	now := n.snapshot.Load()
 	lease := s.lease.Load()
 	out.Version, out.View, out.Phase = s.cfg.Version, now.view.Version, s.phase()
 	if out.LeaseValid = lease.Valid(s.cfg.Clock(), s.cfg.Timing); lease.Held {
@@ -193,7 +191,7 @@ func (n *Node) description() *nodev1.NodeDescription {
 }
 
 // problems is what is wrong with this node.
-func (s *sharing) problems() []string {
+func (s *membership) problems() []string {
 	p := slices.Clone(s.cfg.Problems())
 	if s.phase() == "inside" && !s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing) {
 		p = append(p, "the lease is not valid")
@@ -201,12 +199,12 @@ func (s *sharing) problems() []string {
 	return p
 }
 
-// phase names where the node stands.
-func (s *sharing) phase() string {
-	switch now := s.node.standing.Load(); {
+// phase returns the node's membership state.
+func (s *membership) phase() string {
+	switch now := s.node.snapshot.Load(); {
 	case s.cfg.Routes:
 		return "routing"
-	case s.life.Load() == nil:
+	case s.incarnation.Load() == nil:
 		return "over"
 	case now.serving:
 		return "inside"
@@ -218,19 +216,18 @@ func (s *sharing) phase() string {
 	return "outside"
 }
 
-// forgetGone drops the connections to members that are gone, which fails what
-// waits on them at once.
-func (s *sharing) forgetGone(before, now protocol.View) {
+// disconnectDeparted closes the connections to former members, which fails their pending calls immediately.
+func (s *membership) disconnectDeparted(before, now protocol.View) {
 	for i := range before.Members {
 		m := &before.Members[i]
 		if m.State.Active() && now.Gone(m.NodeID) {
 			if again, ok := now.Named(m.Name); ok && again.State.Active() && again.Addr == m.Addr {
-				continue // its next life listens there
+				continue // its next incarnation listens there
 			}
 			s.client.Forget(m.Addr)
 		}
 	}
 }
 
-// adminTimeout bounds what is asked of another node in passing.
+// adminTimeout bounds internal requests to another node.
 const adminTimeout = 2 * time.Second

@@ -51,13 +51,13 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 	}
 	hash := id.Hash()
 	for try, moves := 1, 0; ; {
-		s := n.standing.Load()
+		s := n.snapshot.Load()
 		got := n.attempt(ctx, s, &id, hash, msg, deadline, left)
-		waits := got.again == elsewhere && n.shared != nil
+		waits := got.retry == elsewhere && n.membership != nil
 		switch {
 		case waits:
 			moves++
-		case n.mayRepeat(ctx, got.again, try):
+		case n.mayRetry(ctx, got.retry, try):
 			try++
 		default:
 			return got.reply, got.err
@@ -85,10 +85,10 @@ const (
 type answer struct {
 	reply proto.Message
 	err   error
-	again retry
+	retry retry
 }
 
-func (n *Node) mayRepeat(ctx context.Context, again retry, try int) bool {
+func (n *Node) mayRetry(ctx context.Context, again retry, try int) bool {
 	if again == never || try > maxRetries {
 		return false
 	}
@@ -103,16 +103,16 @@ func isSafe(ctx context.Context) bool { return ctx.Value(safeKey{}) != nil }
 // attempt sends the call once and waits for the answer. Only a context without
 // a deadline comes with a deadline and what is left until then.
 func (n *Node) attempt(
-	ctx context.Context, s *standing, id *Identity, hash uint64, msg proto.Message, deadline time.Time, left time.Duration,
+	ctx context.Context, s *snapshot, id *Identity, hash uint64, msg proto.Message, deadline time.Time, left time.Duration,
 ) answer {
-	if n.shared != nil && !s.local(hash, id.Tenant) {
+	if n.membership != nil && !s.local(hash, id.Tenant) {
 		return n.attemptRemote(ctx, s, id, hash, msg, deadline)
 	}
 	w := n.waiters.Get().(*waiter)
 	c := &Call{request: msg, caller: ctx, deadline: deadline, wake: w.wake}
 	if again, err := n.send(c, id, hash); err != nil {
 		n.waiters.Put(w)
-		return answer{err: err, again: again}
+		return answer{err: err, retry: again}
 	}
 	err := w.wait(ctx, c, left)
 	n.waiters.Put(w) // clean on every way: see waiter
@@ -128,7 +128,7 @@ func (n *Node) send(c *Call, id *Identity, hash uint64) (retry, error) {
 		if !n.running() {
 			return never, n.notRunning(id)
 		}
-		if !n.standing.Load().local(hash, id.Tenant) {
+		if !n.snapshot.Load().local(hash, id.Tenant) {
 			return elsewhere, &Error{Reason: ReasonUnavailable, Identity: *id}
 		}
 		a := n.registry.find(id, hash)
@@ -174,16 +174,16 @@ func (c *Call) result(id *Identity) answer {
 	switch c.outcome {
 	case byGrain:
 		if c.err != nil && notApplied(c.err) {
-			return answer{err: c.err, again: elsewhere}
+			return answer{err: c.err, retry: elsewhere}
 		}
 		return answer{reply: c.reply, err: c.err}
 	case byStop:
-		return answer{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, again: ifSafe}
+		return answer{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, retry: ifSafe}
 	case byMove:
 		if c.moved {
-			return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, again: elsewhere}
+			return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
 		}
-		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, again: always}
+		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: always}
 	case byPanic:
 		return answer{err: &Error{Reason: ReasonPanicked, Identity: *id}}
 	case byExpiry:
@@ -203,7 +203,7 @@ func notApplied(err error) bool {
 // awaitOwner waits until a call that found no owner may be sent again: a little
 // while, less if the view that failed it is replaced. It reports false if there
 // is no time left.
-func (n *Node) awaitOwner(ctx context.Context, s *standing, moves int, deadline time.Time) bool {
+func (n *Node) awaitOwner(ctx context.Context, s *snapshot, moves int, deadline time.Time) bool {
 	d := moveBackoff(moves)
 	end, ok := ctx.Deadline()
 	if !deadline.IsZero() && (!ok || deadline.Before(end)) {

@@ -20,7 +20,7 @@ type latencies struct {
 	of map[protocol.NodeID]time.Duration
 }
 
-func (l *latencies) note(id protocol.NodeID, took time.Duration) {
+func (l *latencies) record(id protocol.NodeID, took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.of == nil {
@@ -39,8 +39,8 @@ func (l *latencies) get(id protocol.NodeID) time.Duration {
 	return l.of[id]
 }
 
-// keep forgets nodes that are no active members.
-func (l *latencies) keep(v protocol.View) {
+// retainMembers forgets nodes that are no active members.
+func (l *latencies) retainMembers(v protocol.View) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id := range l.of {
@@ -50,25 +50,23 @@ func (l *latencies) keep(v protocol.View) {
 	}
 }
 
-// relieve relocates a few tenants when this node is sick or overloaded, or when
-// its guests can go home. Not soon after the view changed: what the load is then
-// shows only in a while.
-func (s *sharing) relieve(now *standing) {
-	load := s.shares()
-	if !now.serving || now.view.Moving() || s.vitals.healthy() && time.Since(s.changedAt()) < s.cfg.Settle {
+// shedLoad relocates a few tenants if this node is unhealthy or overloaded, or if relocated tenants can return. It
+// waits after a view change, until the load has settled.
+func (s *membership) shedLoad(now *snapshot) {
+	load := s.tenantLoads()
+	if !now.serving || now.view.Moving() || s.stats.healthy() && time.Since(s.changedAt()) < s.cfg.Settle {
 		return
 	}
-	for _, m := range s.plan(now, load, movesAtOnce, s.cfg.CoolDown) {
+	for _, m := range s.plan(now, load, maxMovesPerRound, s.cfg.CoolDown) {
 		s.log.Info("tenant relocated", slog.String("tenant", m.Tenant), slog.String("to", m.To), slog.String("why", m.Why))
-		if err := s.carryOut(s.ctx, m); err != nil {
+		if err := s.executeMove(s.ctx, m); err != nil {
 			s.log.Warn("failed to relocate tenant", slog.String("tenant", m.Tenant), slog.Any("error", err))
 		}
 	}
 }
 
-// balance looks at the cluster every few seconds: how far the others are, how
-// this node is, and whether some of its tenants should live elsewhere.
-func (s *sharing) balance() {
+// balance periodically measures latencies and this node's health, and relocates tenants if needed.
+func (s *membership) balance() {
 	t := time.NewTicker(s.cfg.BalanceEvery)
 	defer t.Stop()
 	for {
@@ -77,20 +75,20 @@ func (s *sharing) balance() {
 			return
 		case <-t.C:
 		}
-		s.vitals.look(len(s.problems()) > 0)
-		now := s.node.standing.Load()
+		s.stats.observeHealth(len(s.problems()) > 0)
+		now := s.node.snapshot.Load()
 		if g := s.gossip.Load(); g != nil {
-			g.tell(now.view.Version, s.phase() == "parting")
+			g.announce(now.view.Version, s.phase() == "parting")
 		}
-		s.measure(now)
-		s.relieve(now)
+		s.measureLatencies(now)
+		s.shedLoad(now)
 	}
 }
 
-// measure takes the round trips to the other members.
-func (s *sharing) measure(now *standing) {
-	s.far.keep(now.view)
-	s.dim.keep(now.view)
+// measureLatencies measures the round trip time to each other member.
+func (s *membership) measureLatencies(now *snapshot) {
+	s.latencies.retainMembers(now.view)
+	s.dim.retainMembers(now.view)
 	var all sync.WaitGroup
 	for i := range now.view.Members {
 		m := now.view.Members[i]
@@ -102,10 +100,10 @@ func (s *sharing) measure(now *standing) {
 			defer cancel()
 			start := time.Now()
 			if _, err := s.ping(ctx, m.Addr, now.id, now.view.Version, ""); err != nil {
-				s.far.note(m.NodeID, adminTimeout) // far indeed
+				s.latencies.record(m.NodeID, adminTimeout) // unreachable counts as slow
 				return
 			}
-			s.far.note(m.NodeID, time.Since(start))
+			s.latencies.record(m.NodeID, time.Since(start))
 		})
 	}
 	all.Wait()

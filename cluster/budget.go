@@ -32,8 +32,7 @@ func newRetryBudget() *retryBudget {
 	return b
 }
 
-// earn puts in a tenth. A full bucket costs one read, so that calls on many
-// cores do not fight for its cache line.
+// earn adds a tenth of a retry. A full bucket is only read, so cores do not contend for its cache line.
 func (b *retryBudget) earn() {
 	if b.tenths.Load() < retrySave {
 		b.tenths.Add(1)
@@ -81,9 +80,8 @@ const (
 	hintMost    = 2 * time.Second
 )
 
-// retryAfter tells how long half of the queue will take at the pace seen since
-// an earlier refusal. It reads the clock only when a call is refused, so that
-// calls that are not pay nothing. a.mu is held.
+// retryAfter estimates how long half of the queue will take, from the throughput since an earlier rejection. It reads
+// the clock only when a call is rejected. a.mu is held.
 func (a *activation) retryAfter(queued int, now int64) time.Duration {
 	elapsed := now - a.refusedAt
 	done := a.served - a.servedAt
@@ -94,11 +92,11 @@ func (a *activation) retryAfter(queued int, now int64) time.Duration {
 	if elapsed > int64(time.Second) {
 		a.refusedAt, a.servedAt = now, a.served
 	}
-	return paceHint(queued, done, time.Duration(elapsed))
+	return retryAfterHint(queued, done, time.Duration(elapsed))
 }
 
-// paceHint is pure: queue length, calls handled and the time they took.
-func paceHint(queued int, done uint32, took time.Duration) time.Duration {
+// retryAfterHint computes that estimate from the queue length, the calls handled and the time they took.
+func retryAfterHint(queued int, done uint32, took time.Duration) time.Duration {
 	if done == 0 || took <= 0 {
 		return min(max(hintUnknown, took), hintMost)
 	}

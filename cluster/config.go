@@ -43,13 +43,13 @@ type Config struct {
 	SweepInterval time.Duration // resolution of both idle times: 5 s, and never above half of TrimAfter
 	DrainTimeout  time.Duration // longest that Stop and a hand-off let the grains finish: 10 s
 
-	// Tracer goes on with the traces of calls from other nodes; nil: nobody does.
+	// Tracer continues the traces of calls from other nodes. It may be nil.
 	Tracer *tracing.Tracer
 
 	// DropCache drops what the node has cached, for an operator; nil: it caches nothing.
 	DropCache func(*nodev1.DropCache) *nodev1.CacheDropped
 
-	Shared *Shared // nil: the node is alone
+	Shared *Shared // nil in single-node mode
 }
 
 // ErrConfig is wrapped by every error of [New].
@@ -59,7 +59,7 @@ var ErrConfig = errors.New("cluster configuration is not valid")
 type completed struct {
 	Config
 	kinds map[string]*Kind
-	table *protocol.Table // of a node that is alone
+	table *protocol.Table // in single-node mode
 }
 
 func (c Config) complete() (completed, error) {

@@ -9,8 +9,8 @@
 // # Authority
 //
 // The view in the store says which node owns an identity ([protocol.Placement]);
-// this node starts only what it owns. A node without [Config].Shared is alone and
-// owns everything; calls take the same way through it.
+// this node starts only what it owns. A node without [Config].Shared is in single-node mode and
+// owns everything; calls take the same path.
 //
 // # States of a grain
 //
@@ -77,20 +77,18 @@
 // gossip and the state machine of package protocol do the work behind the same
 // [Node.Ask].
 //
-// # A node that shares its grains
+// # Cluster mode
 //
 // With [Config].Shared the node is a member of a cluster. One goroutine
-// (sharing.run) lives one life after the other: it drives the state machine of
-// package protocol with the clock that goes on in suspend, carries out what that
-// wants (renew the lease, change the view, probe peers), and publishes the outcome
-// as one immutable standing that every call reads. A life that the others gave up
-// ends with all its grains stopped, and is followed by one with a new id. A node
-// that has left, or never takes a share, only keeps the view that it sends calls by.
+// (membership.run) runs its incarnations in sequence. It drives the state machine of package protocol with a clock
+// that includes suspended time, executes the outputs (renew the lease, change the view, probe peers), and publishes an
+// immutable snapshot that every call reads. An evicted incarnation stops all its grains, and is followed by one with
+// a new id. A node that has left, or is routing-only, keeps only the view.
 //
-//	Ask ─▶ standing: mine? ──yes──▶ mailbox of the grain
+//	Ask ─▶ snapshot: mine? ──yes──▶ mailbox of the grain
 //	          │ no
 //	          ▼
-//	       transport ─▶ owner ─▶ its standing: mine? ─▶ mailbox
+//	       transport ─▶ owner ─▶ its snapshot: mine? ─▶ mailbox
 //	          │                       │ no: MOVED
 //	          ▼                       ▼
 //	       not sent            wait for a later view, ask again
@@ -101,7 +99,7 @@
 //
 // A change of the view first ends the intake and the leased reads of all grains
 // that are placed elsewhere now, then asks them to finish, release and stop
-// (handOver), and counts them until they are gone: the state machine tells the
+// (handOff), and counts them until they are gone: the state machine tells the
 // others by that number when the next owner need not wait. Which grains a node may
 // take over, and whether it may answer a read from memory, [Node.Right] and
 // [Node.Lease] tell the grains; that a stale owner can do no harm is the store's
@@ -109,7 +107,7 @@
 //
 // # Load
 //
-// A node measures the share of its processors it uses and how much each tenant
+// A node measures its CPU utilization and how much each tenant
 // adds, spreads the first by gossip, and relocates tenants by the rules of
-// [protocol.PlanMoves] when it is sick or overloaded, and back when home has room.
+// [protocol.PlanMoves] when it is unhealthy or overloaded, and back when their node has capacity.
 package cluster

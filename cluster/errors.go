@@ -42,8 +42,8 @@ var (
 	ErrNoNode error = &Error{Reason: ReasonNoNode}
 	// ErrNodeState says that the node is not in a state for what was asked.
 	ErrNodeState error = &Error{Reason: ReasonNodeState}
-	// ErrLone says that this node is alone, so there is no cluster to steer.
-	ErrLone error = &Error{Reason: ReasonLone}
+	// ErrSingleNode means that this node is not part of a cluster.
+	ErrSingleNode error = &Error{Reason: ReasonLone}
 	// ErrUnknownKind says that no node hosts the identity's kind.
 	ErrUnknownKind error = &Error{Reason: ReasonUnknownKind}
 )

@@ -6,7 +6,7 @@ import (
 )
 
 // Unreach makes the node believe that it has just failed to reach another one.
-func (n *Node) Unreach(id protocol.NodeID) { n.shared.dim.note(id, transport.ErrNotSent) }
+func (n *Node) Unreach(id protocol.NodeID) { n.membership.dim.record(id, transport.ErrNotSent) }
 
 // Relayed counts the calls that the node has passed on between others.
-func (n *Node) Relayed() int64 { return n.shared.relayed.Load() }
+func (n *Node) Relayed() int64 { return n.membership.relayed.Load() }

@@ -120,7 +120,7 @@ func TestABusyGrainIsNotAskedToPassivateAndMayRefuse(t *testing.T) {
 }
 
 // Calls race with passivation all the time; none may be lost or answered with
-// an error, and never are two lives alive at once.
+// an error, and never are two incarnations alive at once.
 func TestPassivationIsInvisibleToCallers_A1(t *testing.T) {
 	var alive, lives, overlaps atomic.Int32
 	n := startNode(t, cluster.Config{

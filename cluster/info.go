@@ -55,10 +55,10 @@ func (n *Node) eachActivation(f func(ActivationInfo)) {
 type PlacementInfo struct {
 	Partition  int
 	Owner      string          // name of the node that owns the grain, "" if the view has no member
-	Node       protocol.NodeID // that life of it
+	Node       protocol.NodeID // its incarnation
 	Override   bool            // its tenant was relocated there
 	TableOwner string          // name of the node the table gives it to
-	Tenure     protocol.Tenure // since when, as this node has seen it; zero on a node that takes no share
+	Tenure     protocol.Tenure // since when, as this node has seen it; zero on a routing-only node
 	View       int64           // version of the view that says so
 	Local      bool            // that is this node
 	Active     bool            // it is active on this node
@@ -71,11 +71,11 @@ func (n *Node) Placement(id Identity) (PlacementInfo, error) {
 		return PlacementInfo{}, err
 	}
 	hash := id.Hash()
-	s := n.standing.Load()
+	s := n.snapshot.Load()
 	owner, _ := s.owner(hash, id.Tenant)
 	out := PlacementInfo{Owner: owner.Name, Node: owner, View: s.view.Version, Local: s.local(hash, id.Tenant),
 		Active: n.registry.find(&id, hash) != nil}
-	if s.lone {
+	if s.singleNode {
 		out.Partition, out.TableOwner = n.cfg.table.Partition(hash), owner.Name
 		return out, nil
 	}
@@ -90,31 +90,31 @@ func (n *Node) Placement(id Identity) (PlacementInfo, error) {
 	return out, nil
 }
 
-// Partitions is how many there are.
+// Partitions returns the number of partitions.
 func (n *Node) Partitions() int {
-	if n.shared == nil {
+	if n.membership == nil {
 		return n.cfg.table.Partitions()
 	}
-	return n.shared.cfg.Table.Partitions
+	return n.membership.cfg.Table.Partitions
 }
 
-// Self is the id of this life of the node.
+// Self returns the id of the node's current incarnation.
 func (n *Node) Self() protocol.NodeID {
-	if n.shared != nil {
-		if l := n.shared.life.Load(); l != nil {
+	if n.membership != nil {
+		if l := n.membership.incarnation.Load(); l != nil {
 			return l.id
 		}
 	}
-	return n.standing.Load().self
+	return n.snapshot.Load().self
 }
 
-// View is the view this node acts on; the zero view on a node that is alone.
-func (n *Node) View() protocol.View { return n.standing.Load().view }
+// View returns the view that this node acts on. It is zero in single-node mode.
+func (n *Node) View() protocol.View { return n.snapshot.Load().view }
 
-// Shares counts the partitions of each life of a node, overrides aside.
+// Shares counts the partitions of each node incarnation, ignoring overrides.
 func (n *Node) Shares() map[protocol.NodeID]int {
-	s := n.standing.Load()
-	if s.lone {
+	s := n.snapshot.Load()
+	if s.singleNode {
 		return map[protocol.NodeID]int{s.self: n.cfg.table.Partitions()}
 	}
 	return s.place.Shares()
@@ -122,33 +122,33 @@ func (n *Node) Shares() map[protocol.NodeID]int {
 
 // Gossip is what gossip knows of the nodes, this one included.
 func (n *Node) Gossip() []gossip.Member {
-	if n.shared == nil {
+	if n.membership == nil {
 		return nil
 	}
-	return n.shared.gossip.Load().members()
+	return n.membership.gossip.Load().members()
 }
 
-// Stats count what this node saw of the cluster since its start, and tell how it stands.
+// Stats holds a node's counters since its start, and its current state.
 type Stats struct {
 	Activations int64 // grains in memory
-	// Of a node that shares a store; zero when it is alone.
+	// The remaining fields are zero in single-node mode.
 	LeaseValid bool
 	Lapses     int64   // times the lease ran out before it was renewed
-	Evictions  int64   // times the node was given up by others and came back
+	Evictions  int64   // times the node was evicted and rejoined
 	Handovers  int64   // grains being handed over now
 	View       int64   // version of the view it acts on
-	Load       float64 // share of its processors in use, 0 to 1, averaged over some seconds
+	Load       float64 // CPU utilization, 0 to 1, averaged over some seconds
 }
 
 // Stats reads the counters.
 func (n *Node) Stats() Stats {
 	out := Stats{Activations: n.alive.Load()}
-	s := n.shared
+	s := n.membership
 	if s == nil {
 		return out
 	}
 	out.LeaseValid = s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing)
 	out.Lapses, out.Evictions, out.Handovers = s.lapses.Load(), s.evictions.Load(), s.pending.Load()
-	out.View, out.Load = n.standing.Load().view.Version, s.load()
+	out.View, out.Load = n.snapshot.Load().view.Version, s.load()
 	return out
 }

@@ -62,7 +62,7 @@ func TestHintFollowsThePace(t *testing.T) {
 		{256, 1_000_000, time.Second, hintLeast},
 		{256, 1, time.Second, hintMost},
 	} {
-		if got := paceHint(c.queued, c.done, c.took); got != c.want {
+		if got := retryAfterHint(c.queued, c.done, c.took); got != c.want {
 			t.Errorf("paceHint(%d, %d, %v) = %v, want %v", c.queued, c.done, c.took, got, c.want)
 		}
 	}
@@ -92,7 +92,7 @@ func TestACallWhoseContextIsOverIsNotHandedOver(t *testing.T) {
 	if c.start() {
 		t.Error("it was handed over")
 	}
-	if got := c.result(&Identity{}); !errors.Is(got.err, context.Canceled) || got.again != never || len(c.wake) != 1 {
+	if got := c.result(&Identity{}); !errors.Is(got.err, context.Canceled) || got.retry != never || len(c.wake) != 1 {
 		t.Errorf("answered with %+v, want the context's error and a wake-up", got)
 	}
 }
@@ -105,7 +105,7 @@ func handOff(t *testing.T, n *Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.standing.Store(&standing{view: v, place: place, self: protocol.NodeID{Name: n.cfg.Name, Boot: "a"}, serving: true, replaced: make(chan struct{})})
+	n.snapshot.Store(&snapshot{view: v, place: place, self: protocol.NodeID{Name: n.cfg.Name, Boot: "a"}, serving: true, replaced: make(chan struct{})})
 }
 
 func TestWhatThisNodeDoesNotOwnIsNeitherStartedNorInherited_A3(t *testing.T) {

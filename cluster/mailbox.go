@@ -14,14 +14,14 @@ const (
 	ownRun     = 16
 )
 
-// wishes are what the node wants of a grain. They are delivered when nothing
-// else waits, so a drain never overtakes a call, and take no place in a queue.
-type wishes uint8
+// signals are the node's requests to a grain. They are delivered when nothing else waits, so a drain never overtakes a
+// call, and they occupy no queue slot.
+type signals uint8
 
 const (
-	wishTrim wishes = 1 << iota
-	wishPassivate
-	wishDrain
+	signalTrim signals = 1 << iota
+	signalPassivate
+	signalDrain
 )
 
 // TrimRequest asks an idle grain to give back what it can rebuild (an index, a
@@ -55,7 +55,7 @@ type mailbox struct {
 	calls  ring[*Call] // bounded by Config.MailboxSize
 
 	invoker   actor.MessageInvoker // protoactor's context of the grain; nil until spawned
-	wished    wishes
+	wished    signals
 	started   bool // messages may be handled
 	running   bool // a worker is at it
 	suspended bool // protoactor decides on a failure: lifecycle messages only
@@ -70,30 +70,28 @@ type item struct {
 	call    *Call
 }
 
-// RegisterHandlers is protoactor's: it hands over the context that messages go
-// to. The dispatcher is not used; see [activation.schedule].
+// RegisterHandlers implements actor.Mailbox. The dispatcher is not used; see [activation.schedule].
 func (a *activation) RegisterHandlers(invoker actor.MessageInvoker, _ actor.Dispatcher) {
 	a.mu.Lock()
 	a.box.invoker = invoker
 	a.mu.Unlock()
 }
 
-// Start is protoactor's: from now on messages are handled.
+// Start implements actor.Mailbox.
 func (a *activation) Start() {
 	a.mu.Lock()
 	a.box.started = true
 	a.schedule()
 }
 
-// UserMessageCount is protoactor's.
+// UserMessageCount implements actor.Mailbox.
 func (a *activation) UserMessageCount() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.box.own.len() + a.box.calls.len()
 }
 
-// PostUserMessage is protoactor's way in: the grain's own messages and those of
-// its children. Calls come through offer.
+// PostUserMessage implements actor.Mailbox, for messages from the grain and its children. Calls arrive through offer.
 func (a *activation) PostUserMessage(message any) {
 	a.mu.Lock()
 	if a.stopped {
@@ -104,15 +102,15 @@ func (a *activation) PostUserMessage(message any) {
 	a.schedule()
 }
 
-// PostSystemMessage is protoactor's way in for lifecycle messages.
+// PostSystemMessage implements actor.Mailbox, for lifecycle messages.
 func (a *activation) PostSystemMessage(message any) {
 	a.mu.Lock()
 	a.box.system.push(message)
 	a.schedule()
 }
 
-// wish leaves a wish for the grain.
-func (a *activation) wish(w wishes) {
+// signal sets a signal for the grain.
+func (a *activation) signal(w signals) {
 	a.mu.Lock()
 	a.box.wished |= w
 	a.schedule()
@@ -174,14 +172,14 @@ func (a *activation) step() (more bool) {
 }
 
 // take gives the next message: lifecycle first, then the grain's own (sixteen
-// in a row at most while calls wait), then calls, then wishes.
+// in a row at most while calls wait), then calls, then signals.
 func (a *activation) take() (item, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.current = nil
 	b := &a.box
 	if m, ok := b.system.pop(); ok {
-		b.system.release() // a handful per life
+		b.system.release() // a few per activation
 		return item{system: m}, true
 	}
 	if !b.suspended {
@@ -211,20 +209,20 @@ func (a *activation) takeUser() (item, bool) {
 		a.touch()
 		return item{call: c}, true
 	}
-	return a.takeWish()
+	return a.takeSignal()
 }
 
-// takeWish gives the most urgent wish.
-func (a *activation) takeWish() (item, bool) {
+// takeSignal returns the most urgent signal.
+func (a *activation) takeSignal() (item, bool) {
 	w := a.box.wished
 	switch {
-	case w&wishDrain != 0:
+	case w&signalDrain != 0:
 		a.box.wished = 0
 		return item{message: DrainRequest{}}, true
-	case w&wishPassivate != 0:
+	case w&signalPassivate != 0:
 		a.box.wished = 0
 		return item{message: PassivateRequest{}}, true
-	case w&wishTrim != 0:
+	case w&signalTrim != 0:
 		a.box.wished = 0
 		a.box.own.release()
 		a.box.calls.release()

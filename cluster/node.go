@@ -40,12 +40,12 @@ type Node struct {
 	workers  workers
 	waiters  sync.Pool // of *waiter; per node, so that none crosses a test's bubble
 
-	standing atomic.Pointer[standing]
-	shared   *sharing     // nil: the node is alone
-	epoch    time.Time    // when Start was called; times below count from it and ignore clock steps
-	clock    atomic.Int64 // nanoseconds since epoch at the last sweep
-	alive    atomic.Int64 // activations in the registry
-	state    atomic.Int32
+	snapshot   atomic.Pointer[snapshot]
+	membership *membership  // nil in single-node mode
+	epoch      time.Time    // when Start was called; times below count from it and ignore clock steps
+	clock      atomic.Int64 // nanoseconds since epoch at the last sweep
+	alive      atomic.Int64 // activations in the registry
+	state      atomic.Int32
 
 	lifecycle sync.Mutex    // Start against Stop
 	stopSweep chan struct{} // closed by Stop
@@ -73,22 +73,21 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.waiters.New = func() any { return newWaiter() }
 	n.registry = newRegistry(n)
-	n.standing.Store(loneStanding(done.Name))
+	n.snapshot.Store(singleNodeSnapshot(done.Name))
 	if done.Shared != nil {
-		s, err := newSharing(n)
+		s, err := newMembership(n)
 		if err != nil {
 			return nil, err
 		}
-		n.shared = s
-		n.standing.Store(&standing{place: &protocol.Placement{}, replaced: make(chan struct{})})
+		n.membership = s
+		n.snapshot.Store(&snapshot{place: &protocol.Placement{}, replaced: make(chan struct{})})
 	}
 	return n, nil
 }
 
-// Start begins to serve. It may be called once; after Stop it returns
-// [ErrStopped]. Alone it opens no port. A node that shares its grains returns
-// when it is a member, which may take a lease after a crash under the same name;
-// when it fails, call Stop.
+// Start starts serving. It may be called once; after Stop it returns [ErrStopped]. In single-node mode it opens no
+// port. In cluster mode it returns once the node is a member, which may take a lease after a crash under the same
+// name. If it fails, call Stop.
 func (n *Node) Start(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("cluster: start: %w", err)
@@ -111,20 +110,19 @@ func (n *Node) Start(ctx context.Context) error {
 	n.epoch = time.Now()
 	n.state.Store(nodeRunning)
 	go n.sweepLoop()
-	if n.shared != nil {
-		return n.shared.start(ctx)
+	if n.membership != nil {
+		return n.membership.start(ctx)
 	}
 	return nil
 }
 
-// Leave gives this node's share to the others and returns when it has left the
-// cluster. Until Stop it sends calls on, so that what stands in front of it goes
-// on serving. Alone it does nothing.
+// Leave hands off this node's partitions and returns when it has left the cluster. Until Stop it still routes calls,
+// so its gateway keeps serving. In single-node mode it does nothing.
 func (n *Node) Leave(ctx context.Context) error {
-	if n.shared == nil || !n.running() {
+	if n.membership == nil || !n.running() {
 		return nil
 	}
-	return n.shared.leave(ctx)
+	return n.membership.leave(ctx)
 }
 
 // Stop ends the intake (Ask returns [ErrStopped]), asks every grain to drain,
@@ -145,8 +143,8 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.lifecycle.Unlock()
 	if was == nodeRunning {
-		if n.shared != nil {
-			n.stopErr = n.shared.close(ctx)
+		if n.membership != nil {
+			n.stopErr = n.membership.close(ctx)
 		}
 		n.stopErr = errors.Join(n.stopErr, n.shutdown(ctx))
 		n.state.Store(nodeStopped)
@@ -162,7 +160,7 @@ func (n *Node) Stop(ctx context.Context) error {
 }
 
 func (n *Node) shutdown(ctx context.Context) error {
-	// The sweep first, so that no wish to passivate comes between; then the
+	// The sweep first, so that no passivation signal comes between; then the
 	// grains, which still need the actor system and workers; these last.
 	close(n.stopSweep)
 	<-n.sweepDone
@@ -170,7 +168,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	defer cancel()
 	defer n.workers.close()
 	defer n.system.Shutdown()
-	n.registry.each(func(a *activation) { a.wish(wishDrain) })
+	n.registry.each(func(a *activation) { a.signal(signalDrain) })
 	if n.waitEmpty(drain) {
 		return nil
 	}
@@ -212,11 +210,11 @@ func (n *Node) waitEmpty(ctx context.Context) bool {
 	return true
 }
 
-// gone notes that an activation has left.
-func (n *Node) gone(a *activation) {
+// noteStopped records that an activation has stopped.
+func (n *Node) noteStopped(a *activation) {
 	if a.moving { // nobody writes it any more
-		n.shared.pending.Add(-1)
-		n.shared.wake()
+		n.membership.pending.Add(-1)
+		n.membership.wake()
 	}
 	if n.alive.Add(-1) == 0 {
 		select {

@@ -2,19 +2,19 @@ package cluster
 
 import "time"
 
-// Right is by what this node may take a grain over; see [protocol.Acquire].
+// Right is this node's claim to acquire a grain; see [protocol.Acquire].
 type Right struct {
-	Node      string    // id of this life of the node; of a node that is alone, its name
-	View      int64     // version of the view that places the grain here; 0 for a node that is alone
+	Node      string    // id of this incarnation; in single-node mode, the node's name
+	View      int64     // version of the view that places the grain here; 0 in single-node mode
 	Since     int64     // the first of the views up to View that all place it here, as this node has seen them
 	SinceTime time.Time // when that was committed, by the store's clock
 }
 
-// Right tells by what right this node may take the grain of id over; false while
-// the view it knows places it elsewhere or it gives up what it has.
+// Right returns this node's claim to a grain. It reports false if the view places the grain elsewhere, or the node is
+// handing off everything.
 func (n *Node) Right(id Identity) (Right, bool) {
-	s := n.standing.Load()
-	if s.lone {
+	s := n.snapshot.Load()
+	if s.singleNode {
 		return Right{Node: s.id}, true
 	}
 	if !s.local(id.Hash(), id.Tenant) {
@@ -27,17 +27,17 @@ func (n *Node) Right(id Identity) (Right, bool) {
 // Lease tells the term of this node's lease, and whether it can be relied on
 // now. See [protocol.Prove] and [protocol.MayRead].
 func (n *Node) Lease() (term uint64, ok bool) {
-	if n.shared == nil {
+	if n.membership == nil {
 		return 0, true
 	}
-	l := n.shared.lease.Load()
-	// Terms count within a life: those of an earlier one must never seem to go on.
-	return uint64(n.shared.evictions.Load())<<32 | l.Term, l.Valid(n.shared.cfg.Clock(), n.shared.cfg.Timing)
+	l := n.membership.lease.Load()
+	// Terms are numbered per incarnation, and must not repeat across incarnations.
+	return uint64(n.membership.evictions.Load())<<32 | l.Term, l.Valid(n.membership.cfg.Clock(), n.membership.cfg.Timing)
 }
 
 // RefreshView tells the node that the store holds a view it does not know.
 func (n *Node) RefreshView() {
-	if n.shared != nil {
-		n.shared.heard(n.standing.Load().view.Version + 1)
+	if n.membership != nil {
+		n.membership.observeVersion(n.snapshot.Load().view.Version + 1)
 	}
 }

@@ -11,14 +11,13 @@ import (
 )
 
 const (
-	movesAtOnce = 2 // tenants a node relocates in one look
-	// rebalanceMost is how many a node relocates when an operator asks for it.
-	rebalanceMost = 20
+	maxMovesPerRound = 2 // tenants a node relocates in one round
+	// maxRebalanceMoves is how many a node relocates when an operator asks for it.
+	maxRebalanceMoves = 20
 )
 
-// shares measures how much of the node's load each of its tenants makes: by the
-// calls its grains took since the last look.
-func (s *sharing) shares() map[string]float64 {
+// tenantLoads estimates each tenant's part of the node's load, from the calls to its grains since the last round.
+func (s *membership) tenantLoads() map[string]float64 {
 	calls, total := make(map[string]float64), 0.0
 	s.node.registry.each(func(a *activation) {
 		a.mu.Lock()
@@ -34,26 +33,26 @@ func (s *sharing) shares() map[string]float64 {
 			calls[tenant] = load * n / total
 		}
 	}
-	s.lastShares.Store(&calls)
+	s.lastTenantLoads.Store(&calls)
 	return calls
 }
 
 // load is how loaded this node is.
-func (s *sharing) load() float64 {
+func (s *membership) load() float64 {
 	if s.cfg.Load != nil {
 		return s.cfg.Load()
 	}
-	return s.vitals.load()
+	return s.stats.load()
 }
 
 // plan asks the rules which tenants should leave this node.
-func (s *sharing) plan(now *standing, shares map[string]float64, most int, stay time.Duration) []protocol.Move {
+func (s *membership) plan(now *snapshot, shares map[string]float64, most int, stay time.Duration) []protocol.Move {
 	in := protocol.PlanInput{Node: s.node.cfg.Name, Candidates: s.candidates(now), Most: most, CoolDown: stay}
 	homes := s.homes(now, in.Candidates)
 	idle := ""
 	for tenant, load := range shares {
 		o, guest := now.view.Override(tenant)
-		if guest && !o.Auto && s.vitals.healthy() {
+		if guest && !o.Auto && s.stats.healthy() {
 			continue // an operator wants it here
 		}
 		id := Identity{Kind: s.cfg.TenantKind, Tenant: tenant, ID: tenant}
@@ -75,7 +74,7 @@ func (s *sharing) plan(now *standing, shares map[string]float64, most int, stay 
 // homes gives for each tenant that an override has brought here the node that
 // would feel it most if the tenant went home: the most loaded of those where the
 // table has one of its active grains. A tenant has grains on many nodes by the table.
-func (s *sharing) homes(now *standing, all []protocol.Candidate) map[string]string {
+func (s *membership) homes(now *snapshot, all []protocol.Candidate) map[string]string {
 	load := make(map[string]float64, len(all))
 	for _, c := range all {
 		load[c.Node] = c.Load
@@ -98,7 +97,7 @@ func (s *sharing) homes(now *standing, all []protocol.Candidate) map[string]stri
 
 // candidates are the live members as gossip describes them. One that gossip does
 // not know counts as sick.
-func (s *sharing) candidates(now *standing) []protocol.Candidate {
+func (s *membership) candidates(now *snapshot) []protocol.Candidate {
 	told := make(map[string]*protocol.Candidate)
 	for _, m := range s.gossip.Load().members() {
 		if !m.State.Gone() {
@@ -111,20 +110,20 @@ func (s *sharing) candidates(now *standing) []protocol.Candidate {
 		if m.State != protocol.Live {
 			continue
 		}
-		c := protocol.Candidate{Node: m.Name, Latency: s.far.get(m.NodeID)}
+		c := protocol.Candidate{Node: m.Name, Latency: s.latencies.get(m.NodeID)}
 		if t := told[m.String()]; t != nil {
 			c.Healthy, c.Load = t.Healthy, t.Load
 		}
 		if m.NodeID == now.self {
-			c.Healthy, c.Load = s.vitals.healthy(), s.load()
+			c.Healthy, c.Load = s.stats.healthy(), s.load()
 		}
 		out = append(out, c)
 	}
 	return out
 }
 
-// carryOut relocates one tenant.
-func (s *sharing) carryOut(ctx context.Context, m protocol.Move) error {
+// executeMove relocates one tenant.
+func (s *membership) executeMove(ctx context.Context, m protocol.Move) error {
 	to := m.To
 	if m.Back {
 		to = ""
@@ -140,10 +139,10 @@ const relocateTime = 10 * time.Second
 // Rebalance has every member look at its tenants and relocate those that should
 // live elsewhere; with dryRun they only say what they would do.
 func (n *Node) Rebalance(ctx context.Context, dryRun bool) ([]*nodev1.NodeMove, error) {
-	if n.shared == nil {
-		return nil, ErrLone
+	if n.membership == nil {
+		return nil, ErrSingleNode
 	}
-	v := n.standing.Load().view
+	v := n.snapshot.Load().view
 	var moves []*nodev1.NodeMove
 	for i := range v.Members {
 		if v.Members[i].State != protocol.Live {
@@ -161,18 +160,18 @@ func (n *Node) Rebalance(ctx context.Context, dryRun bool) ([]*nodev1.NodeMove, 
 
 // rebalance is one node's part of it, without waiting for anything to settle.
 func (n *Node) rebalance(ctx context.Context, dryRun bool) (*nodev1.NodeMoves, error) {
-	s := n.shared
+	s := n.membership
 	if s == nil {
-		return nil, ErrLone
+		return nil, ErrSingleNode
 	}
-	now, shares := n.standing.Load(), s.lastShares.Load()
+	now, shares := n.snapshot.Load(), s.lastTenantLoads.Load()
 	out := &nodev1.NodeMoves{}
 	if !now.serving || shares == nil {
 		return out, nil
 	}
-	for _, m := range s.plan(now, *shares, rebalanceMost, 0) {
+	for _, m := range s.plan(now, *shares, maxRebalanceMoves, 0) {
 		if !dryRun {
-			if err := s.carryOut(ctx, m); err != nil {
+			if err := s.executeMove(ctx, m); err != nil {
 				return out, err
 			}
 		}

@@ -14,9 +14,9 @@ const shardCount = 64
 
 // registry holds the activations of this node by the hash of their identity.
 type registry struct {
-	node   *Node
-	lives  atomic.Uint64 // activations ever started, part of their actor names
-	shards [shardCount]shard
+	node    *Node
+	started atomic.Uint64 // activations ever started, part of their actor names
+	shards  [shardCount]shard
 }
 
 // shard is one part of the registry and of the work of spawning: protoactor
@@ -100,8 +100,8 @@ func (r *registry) insert(s *shard, kind *Kind, id *Identity, hash uint64) *acti
 
 // spawn starts the actor of an activation that is in the registry.
 func (r *registry) spawn(a *activation) {
-	// A name per life: what was sent to the last one must not reach this one.
-	name := a.id.String() + "#" + strconv.FormatUint(r.lives.Add(1), 36)
+	// Each activation has its own name, so messages to the previous one cannot reach it.
+	name := a.id.String() + "#" + strconv.FormatUint(r.started.Add(1), 36)
 	s := r.shard(a.hash)
 	s.spawnMu.Lock()
 	s.spawning = a
@@ -122,7 +122,7 @@ func (r *registry) retire(a *activation) (heir *activation, queued, parked []*Ca
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	queued, parked = a.close()
-	if !s.remove(a) || len(queued) == 0 || a.served == 0 || !r.node.running() || !r.node.standing.Load().local(a.hash, a.id.Tenant) {
+	if !s.remove(a) || len(queued) == 0 || a.served == 0 || !r.node.running() || !r.node.snapshot.Load().local(a.hash, a.id.Tenant) {
 		return nil, queued, parked
 	}
 	heir = r.insert(s, a.kind, &a.id, a.hash)
@@ -133,7 +133,7 @@ func (r *registry) retire(a *activation) (heir *activation, queued, parked []*Ca
 }
 
 // abandon takes an activation out that did not stop, and answers its calls: its
-// identity must be free for the node's next life.
+// identity must be free for the node's next incarnation.
 func (r *registry) abandon(a *activation) {
 	s := r.shard(a.hash)
 	s.mu.Lock()
@@ -186,7 +186,7 @@ func (r *registry) each(f func(*activation)) {
 // would restart it in place, behind the registry's back.
 type stopGrain struct{ log *slog.Logger }
 
-// HandleFailure is protoactor's.
+// HandleFailure implements actor.SupervisorStrategy.
 func (g stopGrain) HandleFailure(_ *actor.ActorSystem, supervisor actor.Supervisor, grain *actor.PID,
 	_ *actor.RestartStatistics, reason, _ any,
 ) {

@@ -13,19 +13,19 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// tryAgain is after which time the direct way is tried again.
-const tryAgain = 2 * time.Second
+// directRetryInterval is how long calls are relayed before a direct connection is tried again.
+const directRetryInterval = 2 * time.Second
 
-// unreached are the members whose direct way failed lately.
-type unreached struct {
+// dialFailures tracks the members that recently could not be reached directly.
+type dialFailures struct {
 	mu    sync.RWMutex
 	since map[protocol.NodeID]time.Time // when it failed last
 }
 
-// note takes down how a call on the direct way went.
-func (u *unreached) note(id protocol.NodeID, err error) {
+// record records the outcome of a direct call.
+func (u *dialFailures) record(id protocol.NodeID, err error) {
 	failed := errors.Is(err, transport.ErrNotSent)
-	if !failed && !u.holds(id) {
+	if !failed && !u.contains(id) {
 		return
 	}
 	u.mu.Lock()
@@ -35,28 +35,28 @@ func (u *unreached) note(id protocol.NodeID, err error) {
 		delete(u.since, id)
 	case u.since == nil:
 		u.since = map[protocol.NodeID]time.Time{id: time.Now()}
-	case time.Since(u.since[id]) > tryAgain:
+	case time.Since(u.since[id]) > directRetryInterval:
 		u.since[id] = time.Now()
 	}
 }
 
-func (u *unreached) holds(id protocol.NodeID) bool {
+func (u *dialFailures) contains(id protocol.NodeID) bool {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
 	_, ok := u.since[id]
 	return ok
 }
 
-// lately tells whether the direct way failed a moment ago.
-func (u *unreached) lately(id protocol.NodeID) bool {
+// isRecent reports whether a direct call failed within directRetryInterval.
+func (u *dialFailures) isRecent(id protocol.NodeID) bool {
 	u.mu.RLock()
 	defer u.mu.RUnlock()
 	at, ok := u.since[id]
-	return ok && time.Since(at) < tryAgain
+	return ok && time.Since(at) < directRetryInterval
 }
 
-// keep forgets members that are gone.
-func (u *unreached) keep(v protocol.View) {
+// retainMembers forgets members that are gone.
+func (u *dialFailures) retainMembers(v protocol.View) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for id := range u.since {
@@ -66,19 +66,17 @@ func (u *unreached) keep(v protocol.View) {
 	}
 }
 
-// wayTo gives the address to send a call at: the owner's, or that of some other
-// member that sends it on when the owner cannot be reached from here though
-// gossip, which asks the others too, has it alive: the network is cut between
-// the two of us, and the owner holds its lease.
-func (s *sharing) wayTo(now *standing, owner protocol.NodeID) (addr string, relay bool) {
+// routeTo returns the owner's address, or that of a member that relays the call. It relays if the owner is unreachable
+// from here but alive according to gossip, which means that only the link between the two nodes is down.
+func (s *membership) routeTo(now *snapshot, owner protocol.NodeID) (addr string, relay bool) {
 	direct := now.addr(owner)
-	if !s.dim.lately(owner) || !s.aliveByGossip(owner) {
+	if !s.dim.isRecent(owner) || !s.aliveByGossip(owner) {
 		return direct, false
 	}
 	var others []string
 	for i := range now.view.Members {
 		m := &now.view.Members[i]
-		if m.State.Active() && m.NodeID != owner && m.NodeID != now.self && !s.dim.lately(m.NodeID) {
+		if m.State.Active() && m.NodeID != owner && m.NodeID != now.self && !s.dim.isRecent(m.NodeID) {
 			others = append(others, m.Addr)
 		}
 	}
@@ -88,7 +86,7 @@ func (s *sharing) wayTo(now *standing, owner protocol.NodeID) (addr string, rela
 	return others[rand.IntN(len(others))], true
 }
 
-func (s *sharing) aliveByGossip(id protocol.NodeID) bool {
+func (s *membership) aliveByGossip(id protocol.NodeID) bool {
 	for _, m := range s.gossip.Load().members() {
 		if m.ID == id.String() {
 			return m.State == gossip.Alive
@@ -97,10 +95,9 @@ func (s *sharing) aliveByGossip(id protocol.NodeID) bool {
 	return false
 }
 
-// passOn sends a call of another node on to its owner; from there it goes no
-// further.
-func (s *sharing) passOn(ctx context.Context, c *nodev1.Call, hash uint64, reply func(*nodev1.Reply)) {
-	now := s.node.standing.Load()
+// relay forwards another node's call to its owner. A call is relayed at most once.
+func (s *membership) relay(ctx context.Context, c *nodev1.Call, hash uint64, reply func(*nodev1.Reply)) {
+	now := s.node.snapshot.Load()
 	owner, ok := now.owner(hash, c.GetTenant())
 	if !ok || owner == now.self {
 		reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_MOVED})

@@ -11,17 +11,17 @@ import (
 
 // Relocate places a tenant on the node of that name, whatever the partition
 // table says; "" gives it back to the table. It returns when the view says so.
-// Errors: [ErrLone], [ErrNoNode], [ErrNodeState], or the store's or network's.
+// Errors: [ErrSingleNode], [ErrNoNode], [ErrNodeState], or the store's or network's.
 func (n *Node) Relocate(ctx context.Context, tenant, node string) error {
-	if n.shared == nil {
-		return ErrLone
+	if n.membership == nil {
+		return ErrSingleNode
 	}
-	return n.shared.relocate(ctx, protocol.Relocate{Tenant: tenant, Node: node})
+	return n.membership.relocate(ctx, protocol.Relocate{Tenant: tenant, Node: node})
 }
 
-func (s *sharing) relocate(ctx context.Context, want protocol.Relocate) error {
+func (s *membership) relocate(ctx context.Context, want protocol.Relocate) error {
 	node := want.Node
-	v := s.node.standing.Load().view
+	v := s.node.snapshot.Load().view
 	if node != "" {
 		switch m, ok := v.Named(node); {
 		case !ok:
@@ -30,13 +30,13 @@ func (s *sharing) relocate(ctx context.Context, want protocol.Relocate) error {
 			return ErrNodeState
 		}
 	}
-	l := s.life.Load()
+	l := s.incarnation.Load()
 	if l == nil {
-		return s.relocateThere(ctx, v, want)
+		return s.relocateViaMember(ctx, v, want)
 	}
 	r := relocation{Relocate: want, done: make(chan error, 1)}
 	select {
-	case l.wishes <- r:
+	case l.signals <- r:
 	case <-l.ctx.Done():
 		return ErrNodeState
 	case <-ctx.Done():
@@ -50,8 +50,8 @@ func (s *sharing) relocate(ctx context.Context, want protocol.Relocate) error {
 	}
 }
 
-// relocateThere has a member propose it, since this node is none.
-func (s *sharing) relocateThere(ctx context.Context, v protocol.View, want protocol.Relocate) error {
+// relocateViaMember asks a member to propose the relocation, because this node is not one.
+func (s *membership) relocateViaMember(ctx context.Context, v protocol.View, want protocol.Relocate) error {
 	for i := range v.Members {
 		if m := &v.Members[i]; m.State == protocol.Live {
 			_, err := s.admin(ctx, m.Addr, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Relocate{
@@ -63,7 +63,7 @@ func (s *sharing) relocateThere(ctx context.Context, v protocol.View, want proto
 }
 
 // relocated answers who waits for a relocation that the view has now.
-func (l *life) relocated(v protocol.View, w relocation) {
+func (l *incarnation) relocated(v protocol.View, w relocation) {
 	if o, _ := v.Override(w.Tenant); o.Node == w.Node {
 		l.settleRelocation(w.Relocate, nil)
 	}
@@ -71,7 +71,7 @@ func (l *life) relocated(v protocol.View, w relocation) {
 
 // settleRelocation answers everybody who waits for this one. That the view says
 // so already is what was asked for.
-func (l *life) settleRelocation(done protocol.Relocate, err error) {
+func (l *incarnation) settleRelocation(done protocol.Relocate, err error) {
 	switch {
 	case errors.Is(err, protocol.ErrUnchanged):
 		err = nil

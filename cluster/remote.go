@@ -14,7 +14,7 @@ import (
 
 // attemptRemote sends the call to the node that owns the grain and waits for the
 // answer.
-func (n *Node) attemptRemote(ctx context.Context, s *standing, id *Identity, hash uint64, msg proto.Message, deadline time.Time) answer {
+func (n *Node) attemptRemote(ctx context.Context, s *snapshot, id *Identity, hash uint64, msg proto.Message, deadline time.Time) answer {
 	if !n.running() {
 		return answer{err: n.notRunning(id)}
 	}
@@ -25,7 +25,7 @@ func (n *Node) attemptRemote(ctx context.Context, s *standing, id *Identity, has
 	owner, ok := s.owner(hash, id.Tenant)
 	if !ok || owner == s.self {
 		// Nobody is there yet, or this node is on its way out or back in.
-		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, again: elsewhere}
+		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
 	}
 	request, err := proto.Marshal(msg)
 	if err != nil {
@@ -36,29 +36,29 @@ func (n *Node) attemptRemote(ctx context.Context, s *standing, id *Identity, has
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	addr, relay := n.shared.wayTo(s, owner)
-	ctx, span := calling(ctx, id, owner)
-	reply, err := n.shared.client.Call(ctx, addr, &nodev1.Call{Kind: id.Kind, Tenant: id.Tenant, Grain: id.ID,
+	addr, relay := n.membership.routeTo(s, owner)
+	ctx, span := startClientSpan(ctx, id, owner)
+	reply, err := n.membership.client.Call(ctx, addr, &nodev1.Call{Kind: id.Kind, Tenant: id.Tenant, Grain: id.ID,
 		Request: request, View: s.view.Version, Relay: relay, Trace: tracing.Parent(ctx)})
 	span.End(failureOf(reply, err))
 	if !relay {
-		n.shared.dim.note(owner, err)
+		n.membership.dim.record(owner, err)
 	}
 	if err != nil {
-		return n.notAnswered(ctx, id, err)
+		return n.classifyFailure(ctx, id, err)
 	}
 	return n.remoteAnswer(kind, id, reply)
 }
 
-// notAnswered says what is known of a call without an answer.
-func (n *Node) notAnswered(ctx context.Context, id *Identity, err error) answer {
+// classifyFailure decides whether a call that got no response may be retried.
+func (n *Node) classifyFailure(ctx context.Context, id *Identity, err error) answer {
 	switch {
 	case errors.Is(err, transport.ErrNotSent):
-		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, again: elsewhere}
+		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
 	case errors.Is(err, transport.ErrLost):
-		return answer{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, again: ifSafe}
+		return answer{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, retry: ifSafe}
 	case errors.Is(err, transport.ErrFull):
-		return answer{err: &Error{Reason: ReasonBusy, Identity: *id, RetryAfter: hintUnknown}, again: always}
+		return answer{err: &Error{Reason: ReasonBusy, Identity: *id, RetryAfter: hintUnknown}, retry: always}
 	case ctx.Err() != nil:
 		return answer{err: ctx.Err()}
 	}
@@ -69,7 +69,7 @@ func (n *Node) notAnswered(ctx context.Context, id *Identity, err error) answer 
 func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 	fail := func(reason string, again retry) answer {
 		return answer{err: &Error{Reason: reason, Identity: *id,
-			RetryAfter: time.Duration(r.GetRetryAfterMicros()) * time.Microsecond}, again: again}
+			RetryAfter: time.Duration(r.GetRetryAfterMicros()) * time.Microsecond}, retry: again}
 	}
 	switch r.GetOutcome() {
 	case nodev1.Outcome_OUTCOME_REPLY:
@@ -79,9 +79,9 @@ func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 		}
 		return answer{reply: reply}
 	case nodev1.Outcome_OUTCOME_ERROR:
-		err := n.shared.cfg.Errors.Decode(r.GetError())
+		err := n.membership.cfg.Errors.Decode(r.GetError())
 		if r.GetNotApplied() {
-			return answer{err: err, again: elsewhere}
+			return answer{err: err, retry: elsewhere}
 		}
 		return answer{err: err}
 	case nodev1.Outcome_OUTCOME_MOVED, nodev1.Outcome_OUTCOME_STOPPED:
@@ -101,12 +101,12 @@ func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
 }
 
 // ping asks a node who it is, and with back whether it reaches that address.
-func (s *sharing) ping(ctx context.Context, addr, from string, view int64, back string) (*nodev1.PingResponse, error) {
+func (s *membership) ping(ctx context.Context, addr, from string, view int64, back string) (*nodev1.PingResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timing.CallTimeout)
 	defer cancel()
 	r, err := s.client.Ping(ctx, addr, &nodev1.PingRequest{From: from, View: view, Back: back})
 	if err == nil {
-		s.heard(r.GetView())
+		s.observeVersion(r.GetView())
 	}
 	return r, err
 }

@@ -11,14 +11,14 @@ import (
 )
 
 // server answers other nodes; it is the transport's handler.
-type server sharing
+type server membership
 
 // Call puts a call of another node in front of its grain. It does not block: the
 // answer goes out from whoever gives it.
 func (h *server) Call(ctx context.Context, c *nodev1.Call, reply func(*nodev1.Reply)) {
-	s := (*sharing)(h)
+	s := (*membership)(h)
 	n := s.node
-	s.heard(c.GetView())
+	s.observeVersion(c.GetView())
 	id := Identity{Kind: c.GetKind(), Tenant: c.GetTenant(), ID: c.GetGrain()}
 	kind, err := n.check(&id)
 	if err != nil {
@@ -26,8 +26,8 @@ func (h *server) Call(ctx context.Context, c *nodev1.Call, reply func(*nodev1.Re
 		return
 	}
 	hash := id.Hash()
-	if c.GetRelay() && !n.standing.Load().local(hash, id.Tenant) {
-		s.wg.Go(func() { s.passOn(ctx, c, hash, reply) })
+	if c.GetRelay() && !n.snapshot.Load().local(hash, id.Tenant) {
+		s.wg.Go(func() { s.relay(ctx, c, hash, reply) })
 		return
 	}
 	request := kind.Request()
@@ -35,7 +35,7 @@ func (h *server) Call(ctx context.Context, c *nodev1.Call, reply func(*nodev1.Re
 		reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_MALFORMED})
 		return
 	}
-	within, answer := n.called(ctx, c, &id, reply)
+	within, answer := n.startServerSpan(ctx, c, &id, reply)
 	in := &Call{request: request, caller: within, then: func(c *Call) { answer(s.outcome(c, &id)) }}
 	if _, err := n.send(in, &id, hash); err != nil {
 		answer(refusal(err))
@@ -55,7 +55,7 @@ func refusal(err error) *nodev1.Reply {
 }
 
 // outcome is what became of a call, for another node.
-func (s *sharing) outcome(c *Call, id *Identity) *nodev1.Reply {
+func (s *membership) outcome(c *Call, id *Identity) *nodev1.Reply {
 	switch c.outcome {
 	case byGrain:
 		return s.grainAnswer(c, id)
@@ -69,7 +69,7 @@ func (s *sharing) outcome(c *Call, id *Identity) *nodev1.Reply {
 	return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_EXPIRED}
 }
 
-func (s *sharing) grainAnswer(c *Call, id *Identity) *nodev1.Reply {
+func (s *membership) grainAnswer(c *Call, id *Identity) *nodev1.Reply {
 	if c.err == nil {
 		data, err := proto.Marshal(c.reply)
 		if err != nil {
@@ -89,13 +89,13 @@ func (s *sharing) grainAnswer(c *Call, id *Identity) *nodev1.Reply {
 	return &nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_ERROR, Error: e, NotApplied: notApplied(c.err)}
 }
 
-// Ping tells who this node is, and tries the way back if asked to.
+// Ping returns this node's id, and checks the reverse connection if asked to.
 func (h *server) Ping(ctx context.Context, r *nodev1.PingRequest) (*nodev1.PingResponse, error) {
-	s := (*sharing)(h)
-	s.heard(r.GetView())
-	now := s.node.standing.Load()
+	s := (*membership)(h)
+	s.observeVersion(r.GetView())
+	now := s.node.snapshot.Load()
 	out := &nodev1.PingResponse{Node: now.id, View: now.view.Version}
-	if l := s.life.Load(); l != nil {
+	if l := s.incarnation.Load(); l != nil {
 		out.Node = l.id.String() // before it is a member, too
 	}
 	if r.GetBack() != "" {
@@ -106,4 +106,4 @@ func (h *server) Ping(ctx context.Context, r *nodev1.PingRequest) (*nodev1.PingR
 }
 
 // View is the version of the view this node acts on.
-func (h *server) View() int64 { return h.node.standing.Load().view.Version }
+func (h *server) View() int64 { return h.node.snapshot.Load().view.Version }

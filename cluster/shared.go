@@ -27,13 +27,13 @@ type ErrorCodec interface {
 	Decode(*nodev1.Error) error
 }
 
-// Shared is what a node needs to share its grains with others.
+// Shared configures cluster mode.
 type Shared struct {
 	Store  ViewStore
 	Errors ErrorCodec
 	// Database keeps nodes on a copy of the store away; nil: any node is trusted.
 	Database transport.Database
-	// Boot is the boot id of the node's first life; "": a new one. A node may reuse that of a
+	// Boot is the boot id of the node's first incarnation; "": a new one. A node may reuse that of a
 	// predecessor which has stopped and can no longer reach the store. It then keeps its partitions.
 	Boot string
 
@@ -48,7 +48,7 @@ type Shared struct {
 	Zone    string // failure domain, told to operators
 	Version string // of the program
 	Format  int    // newest format of journals that it knows, told to operators
-	// Routes is set on a node that takes no share: it only sends calls on.
+	// Routes makes the node routing-only: it owns no partitions.
 	Routes bool
 
 	Timing protocol.Timing      // zero = protocol.DefaultTiming; the same on all nodes
@@ -63,8 +63,7 @@ type Shared struct {
 	Problems func() []string
 	// Describe adds what others are told of this node; nil: nothing.
 	Describe func(*nodev1.NodeDescription)
-	// Load tells how loaded this node is, 0 to 1; nil: the share of the processors
-	// it uses, averaged over seconds.
+	// Load returns this node's load from 0 to 1. Default: its CPU utilization, averaged over seconds.
 	Load func() float64
 	// Changed is called after each change of the view this node acts on, from a
 	// goroutine that must not be held up.

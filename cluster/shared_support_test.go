@@ -53,15 +53,15 @@ func (a *authority) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {
 	return row, ok
 }
 
-// door is one node's way to the authority.
-type door struct {
+// storeClient is one node's way to the authority.
+type storeClient struct {
 	*authority
 	cut atomic.Bool
 }
 
 var errCut = errors.New("test: the store cannot be reached")
 
-func (d *door) enter() error {
+func (d *storeClient) enter() error {
 	if d.cut.Load() {
 		return errCut
 	}
@@ -70,7 +70,7 @@ func (d *door) enter() error {
 }
 
 // Renew implements cluster.ViewStore.
-func (d *door) Renew(_ context.Context, r protocol.RenewRequest) (protocol.View, protocol.Survey, error) {
+func (d *storeClient) Renew(_ context.Context, r protocol.RenewRequest) (protocol.View, protocol.Survey, error) {
 	if err := d.enter(); err != nil {
 		return protocol.View{}, protocol.Survey{}, err
 	}
@@ -89,7 +89,7 @@ func (d *door) Renew(_ context.Context, r protocol.RenewRequest) (protocol.View,
 }
 
 // Swap implements cluster.ViewStore.
-func (d *door) Swap(_ context.Context, next protocol.View, by protocol.NodeID) (protocol.View, error) {
+func (d *storeClient) Swap(_ context.Context, next protocol.View, by protocol.NodeID) (protocol.View, error) {
 	if err := d.enter(); err != nil {
 		return protocol.View{}, err
 	}
@@ -106,7 +106,7 @@ func (d *door) Swap(_ context.Context, next protocol.View, by protocol.NodeID) (
 }
 
 // View implements cluster.ViewStore.
-func (d *door) View(context.Context) (protocol.View, error) {
+func (d *storeClient) View(context.Context) (protocol.View, error) {
 	if err := d.enter(); err != nil {
 		return protocol.View{}, err
 	}
@@ -115,7 +115,7 @@ func (d *door) View(context.Context) (protocol.View, error) {
 }
 
 // acquire takes a grain over, as a store's Acquire does.
-func (d *door) acquire(id cluster.Identity, r cluster.Right) (protocol.OwnerRow, error) {
+func (d *storeClient) acquire(id cluster.Identity, r cluster.Right) (protocol.OwnerRow, error) {
 	if err := d.enter(); err != nil {
 		return protocol.OwnerRow{}, err
 	}
@@ -139,7 +139,7 @@ func (d *door) acquire(id cluster.Identity, r cluster.Right) (protocol.OwnerRow,
 }
 
 // add counts one up under a fence and gives the count.
-func (d *door) add(id cluster.Identity, row protocol.OwnerRow) (protocol.OwnerRow, error) {
+func (d *storeClient) add(id cluster.Identity, row protocol.OwnerRow) (protocol.OwnerRow, error) {
 	if err := d.enter(); err != nil {
 		return row, err
 	}
@@ -151,14 +151,14 @@ func (d *door) add(id cluster.Identity, row protocol.OwnerRow) (protocol.OwnerRo
 	return next, err
 }
 
-func (d *door) release(id cluster.Identity, f protocol.Fence) {
+func (d *storeClient) release(id cluster.Identity, f protocol.Fence) {
 	if d.enter() == nil {
 		defer d.mu.Unlock()
 		d.owners[id] = protocol.Release(d.owners[id], f)
 	}
 }
 
-func (d *door) verify(id cluster.Identity, f protocol.Fence) error {
+func (d *storeClient) verify(id cluster.Identity, f protocol.Fence) error {
 	if err := d.enter(); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (codec) Decode(e *nodev1.Error) error   { return errors.New(e.GetMessage())
 // a grain of package actors does: from memory while the lease proves it.
 type counterGrain struct {
 	n       func() *cluster.Node
-	d       *door
+	d       *storeClient
 	id      cluster.Identity
 	row     protocol.OwnerRow
 	term    uint64
@@ -293,8 +293,8 @@ func (g *counterGrain) serve(ctx actor.Context, c call) {
 // member is one node of a test's cluster.
 type member struct {
 	*cluster.Node
-	name string
-	door *door
+	name        string
+	storeClient *storeClient
 }
 
 func newText() proto.Message { return &wrapperspb.StringValue{} }
@@ -302,13 +302,13 @@ func newText() proto.Message { return &wrapperspb.StringValue{} }
 // join starts a node that shares the authority's grains.
 func join(t testing.TB, a *authority, name string, edit ...func(*cluster.Config)) *member {
 	t.Helper()
-	m := &member{name: name, door: &door{authority: a}}
+	m := &member{name: name, storeClient: &storeClient{authority: a}}
 	cfg := cluster.Config{Name: name, DrainTimeout: 3 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelInfo})),
 		Kinds: []cluster.Kind{{Name: "kb", Request: newText, Reply: newText, New: func(kind, tenant, id string) actor.Actor {
-			return &counterGrain{n: func() *cluster.Node { return m.Node }, d: m.door, id: cluster.Identity{Kind: kind, Tenant: tenant, ID: id}}
+			return &counterGrain{n: func() *cluster.Node { return m.Node }, d: m.storeClient, id: cluster.Identity{Kind: kind, Tenant: tenant, ID: id}}
 		}}},
-		Shared: &cluster.Shared{Store: m.door, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing, Table: smallTable}}
+		Shared: &cluster.Shared{Store: m.storeClient, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing, Table: smallTable}}
 	for _, e := range edit {
 		e(&cfg)
 	}

@@ -199,12 +199,12 @@ func TestANodeWithoutTheStoreIsGivenUpAndComesBack_A2_E5(t *testing.T) {
 	settled(t, n1, n2, n3)
 	first := n2.Self()
 	l := begin(t, 24, func() []*member { return []*member{n1, n3} })
-	n2.door.cut.Store(true)
+	n2.storeClient.cut.Store(true)
 	await(t, "n2 is given up", func() bool { return n1.View().Gone(first) })
 	for _, i := range []int{1, 2, 3} {
 		ask(t, n1.Node, kb(fmt.Sprintf("kb-%d", i)), "get")
 	}
-	n2.door.cut.Store(false)
+	n2.storeClient.cut.Store(false)
 	await(t, "n2 is a member again", func() bool {
 		m, ok := n1.View().Named("n2")
 		return ok && m.State == protocol.Live && m.NodeID != first
@@ -268,7 +268,7 @@ func TestNodesOfOtherRulesStayOut_INV11(t *testing.T) {
 	a := newAuthority()
 	join(t, a, "n1")
 	n, err := cluster.New(cluster.Config{Name: "n2", Logger: (&logBuffer{}).logger(), Shared: &cluster.Shared{
-		Store: &door{authority: a}, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing,
+		Store: &storeClient{authority: a}, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing,
 		Table: protocol.TableConfig{Partitions: 97, Replication: 40, Load: 1.25}}})
 	if err != nil {
 		t.Fatal(err)

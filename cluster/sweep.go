@@ -35,10 +35,10 @@ func (a *activation) sweep(now int64) {
 		return
 	case idle >= int64(a.node.cfg.IdleTimeout) && now-a.asked >= int64(a.node.cfg.IdleTimeout):
 		a.asked = now
-		a.box.wished |= wishPassivate
+		a.box.wished |= signalPassivate
 	case idle >= int64(a.node.cfg.TrimAfter) && !a.trimmed:
 		a.trimmed = true
-		a.box.wished |= wishTrim
+		a.box.wished |= signalTrim
 	}
 	a.schedule()
 }

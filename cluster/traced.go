@@ -8,12 +8,11 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// Calls between nodes have two spans: that of the caller, with the way there and back, and that
-// of the grain's node, from when the call came until its answer. Nodes that know nothing of
-// traces ignore what a call says of them.
+// A call between nodes has two spans: the caller's, which includes the network, and the owner's. Nodes without tracing
+// ignore a call's trace context.
 
-// calling begins the span of a call to the owner of a grain.
-func calling(ctx context.Context, id *Identity, owner protocol.NodeID) (context.Context, tracing.Span) {
+// startClientSpan begins the span of a call to the owner of a grain.
+func startClientSpan(ctx context.Context, id *Identity, owner protocol.NodeID) (context.Context, tracing.Span) {
 	if !tracing.FromContext(ctx).Recorded() {
 		return ctx, tracing.Span{}
 	}
@@ -23,8 +22,8 @@ func calling(ctx context.Context, id *Identity, owner protocol.NodeID) (context.
 	return ctx, span
 }
 
-// called begins the span of a call that came from another node. It ends with the answer.
-func (n *Node) called(ctx context.Context, c *nodev1.Call, id *Identity, reply func(*nodev1.Reply)) (context.Context, func(*nodev1.Reply)) {
+// startServerSpan begins the span of a call that came from another node. It ends with the answer.
+func (n *Node) startServerSpan(ctx context.Context, c *nodev1.Call, id *Identity, reply func(*nodev1.Reply)) (context.Context, func(*nodev1.Reply)) {
 	if c.GetTrace() == "" {
 		return ctx, reply
 	}

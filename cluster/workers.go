@@ -27,7 +27,7 @@ type worker struct {
 	next chan *activation // one place; closed to end the worker
 }
 
-// run has a run by a worker, a new one if none is idle.
+// run runs a on an idle worker, or on a new one.
 func (ws *workers) run(a *activation) {
 	s := &ws.stripes[a.hash&(workerStripes-1)]
 	s.mu.Lock()
@@ -48,14 +48,14 @@ func (ws *workers) run(a *activation) {
 func (s *workerStripe) work(w *worker) {
 	for a := range w.next {
 		a.run()
-		if !s.rest(w) {
+		if !s.park(w) {
 			return
 		}
 	}
 }
 
-// rest puts a worker among the idle ones, and reports false if it is to end.
-func (s *workerStripe) rest(w *worker) bool {
+// park puts a worker among the idle ones, and reports false if it is to end.
+func (s *workerStripe) park(w *worker) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || len(s.idle) == maxIdle {

@@ -18,8 +18,7 @@ import (
 	"granary.dev/granary/gateway/scopedtoken"
 )
 
-// adapters are the other protocols that this server speaks. Their calls go through the API, as
-// their callers' own.
+// adapters returns the other protocols that this server speaks. They call the API with their caller's credential.
 func (g *Gateway) adapters() []inprocess.Adapter {
 	adapters := []inprocess.Adapter{
 		dify.Adapter(),

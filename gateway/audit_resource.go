@@ -12,8 +12,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 )
 
-// resourceFields knows where in a method's request stands what it is about: the fields, of
-// the request itself and of what it holds, that hold names of resources.
+// resourceFields locates the resource names in a method's request, for the audit log.
 type resourceFields struct {
 	paths  [][]protoreflect.FieldDescriptor // the first that is set counts
 	tenant []protoreflect.FieldDescriptor   // of operators' requests; nil: none

@@ -40,7 +40,7 @@ func (g *Gateway) audited(next connect.ServerFunc) connect.ServerFunc {
 		s := &auditedStream{ServerStream: stream, g: g, ctx: ctx, spec: spec, start: time.Now()}
 		err := g.cfg.Audit.Ready()
 		if errors.Is(err, journal.ErrFull) && hasVerb(spec.Procedure, freeing) {
-			err = nil // the last room is for what makes more
+			err = nil // the remaining space is for calls that free more
 		}
 		if err != nil {
 			return s.refuse(err, false)

@@ -45,7 +45,7 @@ type Config struct {
 	// Cluster is what that API shows and steers; nil: this server is no member of
 	// one, and most of its methods answer CLUSTER_SINGLE_NODE.
 	Cluster operator.Cluster
-	// SingleNode tells how a node is that is no member of a cluster. Needed without Cluster.
+	// SingleNode reports on a node that is not part of a cluster. It is required without Cluster.
 	SingleNode operator.Overview
 	// Caches drops what nodes have cached; nil: they cache nothing.
 	Caches operator.Caches

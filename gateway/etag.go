@@ -39,10 +39,10 @@ type taggedStream struct {
 	reads     *Reads
 }
 
-// Reads counts answers that HTTP caches ask for again. The nil one counts nothing.
+// Reads counts the ETag hits and misses of reads. A nil Reads counts nothing.
 type Reads struct{ hits, misses atomic.Int64 }
 
-// Counts tells how many answers a cache had already, and how many were sent.
+// Counts returns how many responses were 304 Not Modified, and how many were sent in full.
 func (r *Reads) Counts() (had, got int64) { return r.hits.Load(), r.misses.Load() }
 
 func (r *Reads) count(had bool) {

@@ -10,13 +10,13 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// A full disk refuses what adds to the store and nothing else, and what frees room is served
-// longest. Which is which the name of a method tells, as all of the API is named.
+// On a full disk, only methods that add data are refused, and those that free space are served longest. A method's
+// verb says which it is.
 
 // verbs that add.
 var adding = []string{"AddDraft", "Append", "BatchCreate", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
 
-// verbs that free room, or take access away. BatchChange refuses by itself what does not.
+// verbs that free space, or take access away. BatchChange refuses by itself what does not.
 var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Remove", "Revoke", "Suspend", "Sweep"}
 
 func hasVerb(procedure string, verbs []string) bool {

@@ -29,7 +29,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Gateway is the adapter of one node. Make it with [New]; it is safe for concurrent use.
+// Gateway is the API server of one node. Create it with [New]. It is safe for concurrent use.
 type Gateway struct {
 	cfg       Config
 	log       *slog.Logger

@@ -9,9 +9,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// fastGzip compresses answers in a fourth of the time of the standard library, to a few per
-// cent more, and those that are given again and again once. Else the compression of an answer
-// would cost more than all other work on it.
+// fastGzip compresses in a quarter of the standard library's time, to a few percent more bytes. It compresses a cached
+// response only once.
 type fastGzip struct {
 	*connectgzip.Compressor // decompresses requests
 	cache                   *responseCache
@@ -36,7 +35,7 @@ func (g *fastGzip) writer(dst io.Writer) (*gzip.Writer, error) {
 	return gzip.NewWriterLevel(dst, gzip.BestSpeed)
 }
 
-// compress returns an answer that is given again as a whole file.
+// compress returns a cached response as a complete gzip member.
 func (g *fastGzip) compress(a *cachedResponse) ([]byte, error) {
 	if p := a.compressed.Load(); p != nil {
 		return *p, nil

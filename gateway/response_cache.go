@@ -16,23 +16,21 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// maxResponseCacheBytes bounds what is kept of answers that are given again, as they look on the wire.
+// maxResponseCacheBytes bounds the encoded responses in the cache.
 const maxResponseCacheBytes = 32 << 20
 
-// responseCache keeps how the answers of searches look on the wire, once they are given a second
-// time. Searches that are answered from memory get the same message, and to encode and
-// compress it would cost more than all other work on them.
-//
-// What is kept ends with its message, so it is about nothing that was deleted since.
+// responseCache caches the encoding of search responses that are sent more than once. The result cache returns the
+// same message for a repeated search, and encoding and compressing it would be most of the work. An entry is evicted
+// when its message is garbage-collected, so it never outlives a deletion.
 type responseCache struct {
 	maxBytes   int64
 	seed       maphash.Seed
-	entries    sync.Map     // responseKey → *given
-	byEncoding sync.Map     // hash of given.plain → *given
+	entries    sync.Map     // responseKey → *cachedResponse
+	byEncoding sync.Map     // hash of the encoding → *cachedResponse
 	bytes      atomic.Int64 // of all that is kept
 
-	// recent has hashes of messages that were given. Most are never given again, and to watch
-	// for the end of each would cost a good part of its encoding.
+	// recent holds the hashes of recently sent messages. Most are never sent again, and a cleanup for each would cost a
+	// good part of its encoding.
 	recent [1 << 14]atomic.Uint32
 }
 
@@ -41,7 +39,7 @@ type responseKey struct {
 	codec   string
 }
 
-// cachedResponse is an answer in one encoding.
+// cachedResponse is a response in one encoding.
 type cachedResponse struct {
 	encoded    atomic.Pointer[[]byte] // nil until it is encoded
 	compressed atomic.Pointer[[]byte] // compressed; nil when nobody wanted that yet
@@ -51,7 +49,7 @@ func newResponseCache() *responseCache {
 	return &responseCache{maxBytes: maxResponseCacheBytes, seed: maphash.MakeSeed()}
 }
 
-// entry returns what is kept of a message; nil when it is given for the first time.
+// entry returns the cache entry of a message, or nil if it is sent for the first time.
 func (a *responseCache) entry(m *v1.SearchResponse, codec string) *cachedResponse {
 	if !a.seen(m, codec) {
 		return nil
@@ -82,7 +80,7 @@ func (a *responseCache) seen(m *v1.SearchResponse, codec string) bool {
 	return a.recent[h%uint64(len(a.recent))].Swap(uint32(h>>32)) == uint32(h>>32)
 }
 
-// store keeps the encoding of an answer, if there is room.
+// store caches an encoding, unless the cache is full.
 func (a *responseCache) store(g *cachedResponse, plain []byte) {
 	if a.bytes.Load()+int64(len(plain)) > a.maxBytes || !g.encoded.CompareAndSwap(nil, &plain) {
 		return
@@ -118,7 +116,7 @@ func (a *responseCache) find(plain []byte) *cachedResponse {
 	return g
 }
 
-// cachingCodec encodes answers that are given again and again once.
+// cachingCodec encodes a repeated response only once.
 type cachingCodec struct {
 	connect.StableCodec
 	cache *responseCache

@@ -35,11 +35,11 @@ type Gossip struct {
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 
-	updates sync.Mutex // one update of memberlist at a time: two would race in it
-	life    sync.Mutex // Leave and Stop
-	left    bool
-	stopped bool
-	stopErr error
+	updates   sync.Mutex // one update of memberlist at a time: two would race in it
+	lifecycle sync.Mutex // Leave and Stop
+	left      bool
+	stopped   bool
+	stopErr   error
 }
 
 // Start listens and begins to gossip; ctx bounds the start only. That no seed
@@ -149,8 +149,8 @@ func (g *Gossip) update(timeout time.Duration) error {
 // that is on its way or ctx ends. Call Stop afterwards. Idempotent; after Stop
 // it is [ErrStopped].
 func (g *Gossip) Leave(ctx context.Context) error {
-	g.life.Lock()
-	defer g.life.Unlock()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
 	if g.stopped {
 		return ErrStopped
 	}
@@ -178,8 +178,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 // Leave was called. Ports are free and no goroutine is left when it returns,
 // else it says so. Idempotent.
 func (g *Gossip) Stop() error {
-	g.life.Lock()
-	defer g.life.Unlock()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
 	if g.stopped {
 		return g.stopErr
 	}

@@ -81,7 +81,7 @@ type (
 	Lapsed struct{}
 	// Leaving asks to stop the intake, finish, release everything, and answer with [Pending].
 	Leaving struct{}
-	// Ended tells that this life is over: stop all grains, answer nothing. Why is [ErrFinal]
+	// Ended tells that this incarnation is over: stop all grains, answer nothing. Why is [ErrFinal]
 	// after an eviction, nil after an orderly leave.
 	Ended struct{ Why error }
 	// JoinRefused tells why the node may not join now; it tries again.

@@ -10,7 +10,7 @@ import (
 const (
 	WhyOverloaded = "OVERLOADED" // its node is
 	WhySick       = "SICK"       // its node is
-	WhyHome       = "HOME"       // the table's node has room again
+	WhyHome       = "HOME"       // the table's node has capacity again
 )
 
 // Hosted is a tenant with grains on the node that plans.
@@ -50,9 +50,9 @@ type Move struct {
 //     gives all, the heaviest first.
 //   - A tenant goes only where [ChooseNode] would have it with its load added
 //     there. One that would overload any node stays, and lighter ones go.
-//   - Each node with room is offered to one of the nodes that give away, so that
+//   - Each node with capacity is offered to one of the nodes that give away, so that
 //     they do not fill the same one together.
-//   - A guest goes home if that leaves room there, one at a time and the lightest
+//   - A guest goes home if that leaves capacity there, one at a time and the lightest
 //     first: others may do the same, and the next look shows what came of it.
 func PlanMoves(in PlanInput) []Move {
 	p := planner{in: in, loads: make(map[string]float64, len(in.Candidates))}

@@ -48,8 +48,8 @@ func (c Candidate) Score(slowest time.Duration) float64 { return c.Rate(slowest)
 
 // ChooseNode says where a tenant should live that lives on current and whom the
 // table places on home. It changes only for a reason, so that tenants do not
-// wander: current is missing or sick, or it is overloaded and another has room,
-// or home has room again. The score says which other one, not whether: what is
+// wander: current is missing or sick, or it is overloaded and another has capacity,
+// or home has capacity again. The score says which other one, not whether: what is
 // loaded in memory is always where the tenant lives, and would hold it there
 // however full the node is. Ties go to the first by name. It gives current if
 // there is nowhere better.

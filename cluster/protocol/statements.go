@@ -158,7 +158,7 @@ type AcquireRequest struct {
 // whom v gives the grain to.
 //
 // The last owner may hold a lease that was renewed under a view that named it,
-// and answer reads. It is free to be taken if it was released, if that life of
+// and answer reads. It is free to be taken if it was released, if that incarnation of
 // its node is over, if the node says that it acts on one of the views since which
 // the grain is placed here and has nothing left to hand over, or one TTL after
 // the first of these views was committed, when every lease from before is over.

@@ -14,7 +14,7 @@ const Rounds = 10
 // ErrInvalidNodeID is wrapped by the errors of [ParseNodeID].
 var ErrInvalidNodeID = errors.New("node id is not valid")
 
-// NodeID names one life of a node. The table hashes Name, which survives a
+// NodeID names one incarnation of a node. The table hashes Name, which survives a
 // restart; leases, fences and gossip use both, since a process that was given
 // up must never be taken for the one that follows it.
 type NodeID struct {
@@ -66,7 +66,7 @@ type Member struct {
 type Override struct {
 	Tenant string
 	Node   string // name; ignored while no live member has it
-	Auto   bool   // for the node's load: ends when there is room at home. Else an operator wants it
+	Auto   bool   // for the node's load: ends when there is capacity at home. Else an operator wants it
 }
 
 // View is who takes part in the cluster and what they share: the only authority
@@ -112,7 +112,7 @@ func (v View) Named(name string) (Member, bool) {
 	return Member{}, false
 }
 
-// Gone tells whether that life of a node can own nothing any more. A boot that
+// Gone tells whether that incarnation of a node can own nothing any more. A boot that
 // the view does not hold is gone too: it was replaced by a later one, or never
 // was a member and could not have acquired anything.
 func (v View) Gone(id NodeID) bool {

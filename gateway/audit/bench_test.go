@@ -25,7 +25,7 @@ func BenchmarkRecord(b *testing.B) {
 	defer disk.end()
 	one := appendFrame(nil, clean(call("acme", 1)))
 	floor := func() {
-		if disk.room() < int64(len(one)) {
+		if disk.free() < int64(len(one)) {
 			disk.written = int64(len(segmentMark))
 			disk.durable.Store(disk.written)
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // A segment is the mark and then frames: length of the record, checksum, record, hash.
-// Behind the last frame is nothing, or zeros: the room that was made for more.
+// Behind the last frame is nothing, or zeros: the space that was made for more.
 const (
 	segmentMark  = "granaud1"
 	frameHead    = 8

@@ -45,7 +45,7 @@ func TestI1_FullDiskRefusesCallsBeforeTheirWorkAndTakesTheRecordsOfThoseUnderWay
 			check(t, l.Record(big(n)))
 			n++
 		}
-		s.away.Store(false) // segments go to the store: there is room again
+		s.away.Store(false) // segments go to the store: there is space again
 		for late := time.Now().Add(20 * time.Second); l.Ready() != nil; time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(late) {
 				t.Fatal(l.Ready())

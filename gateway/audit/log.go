@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// Engineering choices, all of them: what a burst of a full node needs, with room.
+	// Engineering choices, all of them: what a burst of a full node needs, with space.
 	queueLength = 8192
 	groupLength = 1024
 
-	// reserveBytes is room kept for the calls under way: some ten thousand records.
+	// reserveBytes is space kept for the calls under way: some ten thousand records.
 	reserveBytes = segmentBytes / 2
 
 	maxChains     = 1 << 16          // tenants whose place in the stream is kept in memory
@@ -49,8 +49,8 @@ const (
 // ErrUnavailable says that a record could not be made durable.
 var ErrUnavailable = errors.New("audit: cannot write the audit log")
 
-// errNoRoom says so while the log can take what makes room.
-var errNoRoom = fmt.Errorf("%w: %w", ErrUnavailable, journal.ErrFull)
+// errNoSpace says so while the log can take what frees space.
+var errNoSpace = fmt.Errorf("%w: %w", ErrUnavailable, journal.ErrFull)
 
 var errClosed = fmt.Errorf("%w: the log is closed", ErrUnavailable)
 
@@ -103,7 +103,7 @@ type Log struct {
 
 	failed  atomic.Bool  // the last write failed
 	began   atomic.Int64 // when the write under way began, in nanoseconds since 1970; 0: there is none
-	left    atomic.Int64 // room for new calls in the active segment
+	left    atomic.Int64 // space for new calls in the active segment
 	old     chan int64   // a segment that is shipped, and kept while the disk is full
 	told    int64        // the backlog the log has told of, of who writes: 0, half, all of MaxBytes
 	ships   shipper
@@ -120,7 +120,7 @@ type entry struct {
 	done chan error
 }
 
-// Open makes the log ready. What an earlier life left is shipped with the rest.
+// Open makes the log ready. What an earlier run left is shipped with the rest.
 func Open(cfg Config) (*Log, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
@@ -184,7 +184,7 @@ func (l *Log) newSegment() (*segment, error) {
 	return l.made(s, err)
 }
 
-// firstSegment makes one as large as the disk has room for.
+// firstSegment makes one as large as the disk has space for.
 func (l *Log) firstSegment() (s *segment, err error) {
 	for size := int64(segmentBytes); size >= leastSegment; size /= 2 {
 		if s, err = l.disk.create(l.ships.next(), size); !errors.Is(err, syscall.ENOSPC) {
@@ -265,9 +265,9 @@ func (l *Log) full() error {
 
 // Ready tells whether a record could be written now: a call is better refused before it
 // is carried out than after. It is not ready when the last write failed or one lasts too
-// long, when too much waits for the store, and when the room that is left is for the
+// long, when too much waits for the store, and when the space that is left is for the
 // calls under way, and the disk has no more: a journal.ErrFull, with which a call that makes
-// room is better carried out.
+// free is better carried out.
 func (l *Log) Ready() error {
 	began := l.began.Load()
 	switch {
@@ -276,7 +276,7 @@ func (l *Log) Ready() error {
 	case began > 0 && l.now().UnixNano()-began > int64(recordTime):
 		return fmt.Errorf("%w: the disk is not responding", ErrUnavailable)
 	case l.left.Load() < 0 && l.spare.failing.Load():
-		return fmt.Errorf("%w: no disk space for more records", errNoRoom)
+		return fmt.Errorf("%w: no disk space for more records", errNoSpace)
 	case l.backlog.Load() > l.cfg.MaxBytes:
 		return l.full()
 	}
@@ -284,7 +284,7 @@ func (l *Log) Ready() error {
 }
 
 // Close writes what was taken, and ships until all is in the store or ctx ends; what
-// is left then the next life ships. Idempotent.
+// is left then the next run ships. Idempotent.
 func (l *Log) Close(ctx context.Context) error {
 	l.close.Do(func() {
 		close(l.quit)

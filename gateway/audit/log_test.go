@@ -43,7 +43,7 @@ func check(t testing.TB, errs ...error) {
 type store struct {
 	*embedded.Store
 	away  atomic.Bool
-	tried chan struct{} // gets one value for each try while away, when there is room
+	tried chan struct{} // gets one value for each try while away, when there is space
 }
 
 func (s *store) PutAccesses(ctx context.Context, list []journal.Access) error {

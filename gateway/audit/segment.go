@@ -14,11 +14,11 @@ import (
 
 // disk keeps segments; it is a port so that tests can let it fail.
 type disk interface {
-	list() ([]*segment, error) // those of earlier lives, by number
-	// create makes a segment and all of its room, durably: what is written to it later
+	list() ([]*segment, error) // those of earlier runs, by number
+	// create makes a segment and all of its space, durably: what is written to it later
 	// changes bytes that are there, so that a full disk fails here and not there.
 	create(number, size int64) (*segment, error)
-	// reuse makes a segment of the file of another one, which a full disk has room for.
+	// reuse makes a segment of the file of another one, which a full disk has space for.
 	reuse(old, number int64) (*segment, error)
 	open(number int64) (reading, error)
 	remove(number int64) error
@@ -42,19 +42,19 @@ type writer interface {
 // to durable.
 type segment struct {
 	number  int64
-	size    int64  // of its room
-	file    writer // nil when it is of an earlier life
+	size    int64  // of its space
+	file    writer // nil when it is of an earlier run
 	written int64
 	durable atomic.Int64
 	closed  atomic.Bool // nothing more will be written to it
 }
 
-// room is how many bytes it can still take.
-func (s *segment) room() int64 { return s.size - s.written }
+// free is how many bytes it can still take.
+func (s *segment) free() int64 { return s.size - s.written }
 
 // forNew is how many bytes it can take of calls that are not under way yet: the second half
 // is for those that are.
-func (s *segment) forNew() int64 { return s.room() - s.size/2 }
+func (s *segment) forNew() int64 { return s.free() - s.size/2 }
 
 // write hands bytes to the kernel: they outlive this process, not this machine.
 func (s *segment) write(b []byte) error {
@@ -78,7 +78,7 @@ func (s *segment) sync() error {
 	return nil
 }
 
-// end closes the segment and gives back what is behind its durable part: room, or what a
+// end closes the segment and gives back what is behind its durable part: space, or what a
 // failed write left. That it goes is not certain, and need not be.
 func (s *segment) end() {
 	_ = s.file.Truncate(s.durable.Load())
@@ -123,7 +123,7 @@ func (d osDisk) list() ([]*segment, error) {
 // trimSpare is what trim leaves of zeros: the last record may end in some.
 const trimSpare = 64
 
-// trim gives back the room a process did not use before it died, and tells the size.
+// trim gives back the space a process did not use before it died, and tells the size.
 func trim(path string) (size int64, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

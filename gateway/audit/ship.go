@@ -83,7 +83,7 @@ func (l *Log) ship(ctx context.Context) {
 	}
 }
 
-// keep leaves a shipped segment to the next one while the disk has no room for that: others
+// keep leaves a shipped segment to the next one while the disk has no space for that: others
 // would take what it gives back.
 func (l *Log) keep(seg *segment) bool {
 	if !l.spare.failing.Load() || seg.durable.Load() < segmentBytes/2 {
@@ -211,7 +211,7 @@ func (r *reader) batch() (list []journal.Access, size int64, err error) {
 		}
 		r.at = int64(len(segmentMark))
 		if r.seg.file == nil {
-			size = r.at // the mark of a segment of this life was never counted
+			size = r.at // the mark of a segment of this run was never counted
 		}
 	}
 	for len(list) < shipBatch {

@@ -7,7 +7,7 @@ import (
 )
 
 // supply makes the next segment while the one before is written to, so that no call
-// waits for it, and a disk that has no more room is known before room is needed.
+// waits for it, and a disk that has no more space is known before space is needed.
 type supply struct {
 	create  func() (*segment, error)
 	done    chan struct{} // closed when run has ended

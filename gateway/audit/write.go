@@ -104,7 +104,7 @@ func (l *Log) put(list []*entry) error {
 		l.link(&e.rec)
 		l.buffer = appendFrame(l.buffer, e.rec)
 	}
-	if l.active.room() < int64(len(l.buffer)) {
+	if l.active.free() < int64(len(l.buffer)) {
 		if err := l.rotate(); err != nil {
 			l.fail(err)
 			return fmt.Errorf("%w: %w", ErrUnavailable, err)

@@ -164,18 +164,18 @@ func (a *Authority) Issue(g Grant) (Token, error) {
 }
 
 // sign fills what all claims have in common and signs them.
-func (a *Authority) sign(c claims, audience, subject string, life time.Duration) (Token, error) {
-	if life == 0 {
-		life = DefaultLife
+func (a *Authority) sign(c claims, audience, subject string, lifetime time.Duration) (Token, error) {
+	if lifetime == 0 {
+		lifetime = DefaultLife
 	}
-	if life < 0 || life > MaxLife {
-		return "", fmt.Errorf("%w: lifetime %v must be positive and at most %v", ErrGrant, life, MaxLife)
+	if lifetime < 0 || lifetime > MaxLife {
+		return "", fmt.Errorf("%w: lifetime %v must be positive and at most %v", ErrGrant, lifetime, MaxLife)
 	}
 	now := a.now()
 	c.RegisteredClaims = jwt.RegisteredClaims{
 		Issuer: Issuer, Audience: jwt.ClaimStrings{audience}, Subject: subject,
 		NotBefore: jwt.NewNumericDate(now), IssuedAt: jwt.NewNumericDate(now),
-		ExpiresAt: jwt.NewNumericDate(now.Add(life)),
+		ExpiresAt: jwt.NewNumericDate(now.Add(lifetime)),
 	}
 	signed, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, c).SignedString(a.key)
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 // age, which is all the order that entries of one fixed time need.
 type cache struct {
 	mu      sync.Mutex
-	life    time.Duration
+	ttl     time.Duration
 	entries map[[sha256.Size]byte]cached
 	ring    [][sha256.Size]byte
 	next    int
@@ -46,9 +46,9 @@ func (e entry) good() bool {
 	return ok && generation == e.generation
 }
 
-func newCache(size int, life time.Duration) *cache {
+func newCache(size int, ttl time.Duration) *cache {
 	return &cache{
-		life: life, entries: make(map[[sha256.Size]byte]cached),
+		ttl: ttl, entries: make(map[[sha256.Size]byte]cached),
 		ring: make([][sha256.Size]byte, 0, size),
 	}
 }
@@ -63,7 +63,7 @@ func (c *cache) get(token string, now time.Time) (caller.Principal, bool) {
 
 // put remembers a token for the cache's time, never past exp.
 func (c *cache) put(token string, e entry, exp, now time.Time) {
-	until := now.Add(c.life)
+	until := now.Add(c.ttl)
 	if exp.Before(until) {
 		until = exp
 	}

@@ -19,8 +19,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// AuditScope is the part of the audit of who has a tenant's name now: what operators do to
-// it, it sees. When the tenant cannot be asked it is the first one's.
+// AuditScope returns the audit scope of the current tenant of a name, so that it sees what operators do to it. If the
+// tenant is unavailable, it returns the scope of the first tenant of that name.
 func (auth *Authenticator) AuditScope(ctx context.Context, tenant string) string {
 	if !rpc.ValidTenant(tenant) {
 		return tenant
@@ -32,36 +32,32 @@ func (auth *Authenticator) AuditScope(ctx context.Context, tenant string) string
 	return journal.AuditScope(tenant, t.access.GetSince().AsTime())
 }
 
-// isSearch tells whether a procedure is a search, which may be answered while its tenant cannot
-// be asked who may call.
+// isSearch reports whether a procedure is a search, which may be served while the tenant is unavailable.
 func isSearch(procedure string) bool {
 	return procedure == granaryv1connect.SearchServiceSearchProcedure || procedure == granaryv1connect.SearchServiceExplainSearchProcedure
 }
 
-// What a gateway knows of its callers' standing: the state of their tenant, what
-// is bound to them, and their keys. It is the tenant's grain that knows; what it
-// said is used for less than a second, counted from when it was asked, so that a
-// revocation or a suspension is in force on every node within one. Who cannot be
-// asked about does not get in: what was good a second ago may be revoked.
+// The access cache holds what tenants report about their callers: the tenant's state, role bindings and keys. An entry
+// is used for less than a second from when it was requested, so a revocation or suspension takes effect on every node
+// within one. If the tenant is unavailable the caller is refused, because its access may have been revoked.
 const (
 	AccessTTL        = 900 * time.Millisecond
-	accessRefreshAge = 400 * time.Millisecond // older ones are asked for again while they are used
-	accessTimeout    = 2 * time.Second        // longest wait for the tenant's grain
-	accessAttempts   = 5                      // how often a call asks when answers come too late to be used
-	accessRetryDelay = time.Second            // how long a tenant that could not be asked is not asked again
-	accessIdleTime   = 10 * time.Minute       // who has not called for as long is forgotten first
+	accessRefreshAge = 400 * time.Millisecond // older entries are refreshed in the background
+	accessTimeout    = 2 * time.Second        // default timeout of a request to the tenant
+	accessAttempts   = 5                      // for responses that are stale on arrival
+	accessRetryDelay = time.Second            // after a failed request
+	accessIdleTime   = 10 * time.Minute       // entries idle for this long are evicted first
 	maxCachedCallers = 1 << 16                // callers remembered
 )
 
-// accessKey names a credential inside its tenant: the subject of a token that was
-// verified, or a key whose id a server made. What anybody can make up is not asked
-// about, so no flood of it wakes a grain or drives out who is remembered.
+// accessKey identifies a credential in its tenant: the subject of a verified token, or a key id that a server issued.
+// Forged credentials never get this far, so they can neither activate a grain nor evict entries.
 type accessKey struct {
 	tenant, key, subject string
-	principals           string // instead of a credential: whose groups are wanted, see [Gateway.expand]
+	principals           string // instead of a credential: whose groups are wanted, see [Authenticator.expand]
 }
 
-// cacheKey names the credential of a principal; for a scoped token, its parent.
+// cacheKey identifies the principal's credential, or the parent of a scoped token.
 func (p Principal) cacheKey() accessKey {
 	if p.KeyID != "" {
 		return accessKey{tenant: p.Tenant, key: p.KeyID}
@@ -72,25 +68,25 @@ func (p Principal) cacheKey() accessKey {
 	return accessKey{tenant: p.Tenant, subject: p.Subject}
 }
 
-// accessCache remembers callers. Safe for concurrent use.
+// accessCache holds an entry for each recent caller. It is safe for concurrent use.
 type accessCache struct {
 	mu      sync.Mutex
 	entries map[accessKey]*accessEntry
 }
 
-// accessEntry is one caller.
+// accessEntry is the cached state of one caller.
 type accessEntry struct {
 	mu          sync.Mutex
-	refreshing  chan struct{} // closed when the question under way is answered; nil when there is none
+	refreshing  chan struct{} // closed when the refresh in flight ends; nil without one
 	access      *nodev1.Access
-	checkedAt   time.Time // when access was asked for
-	failed      time.Time // when the tenant could last not be asked
+	checkedAt   time.Time // when access was requested
+	failed      time.Time // of the last failed request
 	err         error
-	exemptUntil time.Time // when all calls that are not counted may be made again
+	exemptUntil time.Time // when the allowance of uncounted calls is full again
 	calls       Account   // counts the tenant's calls, at hand; nil when nothing is counted
 }
 
-// accessResult is what is known of a caller.
+// accessResult is the result of a lookup.
 type accessResult struct {
 	access    *nodev1.Access // nil when the tenant never said anything
 	checkedAt time.Time      // when it was asked for that
@@ -98,7 +94,7 @@ type accessResult struct {
 	calls     Account        // counts the tenant's calls; nil when nothing is counted
 }
 
-// takeExempt takes a call that is not counted, if the caller has one.
+// takeExempt spends one of the caller's uncounted calls, if any is left.
 func (s *accessEntry) takeExempt(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,8 +125,7 @@ func (s *accessCache) entry(id accessKey, now time.Time) *accessEntry {
 	return e
 }
 
-// evict makes room: those who have not called for long go, and when that is too
-// few, some others.
+// evict removes idle entries, and arbitrary ones until the cache is at most three quarters full.
 func (s *accessCache) evict(now time.Time) {
 	for id, e := range s.entries {
 		e.mu.Lock()
@@ -142,15 +137,14 @@ func (s *accessCache) evict(now time.Time) {
 	}
 }
 
-// elapsed is how long ago something was, by the clock that tells more: Go's own stands
-// still while the machine is suspended, and the other may be set back.
+// elapsed returns the larger of the monotonic and the wall-clock duration. The first stops while the machine is
+// suspended, and the second can be set back.
 func elapsed(then, now time.Time) time.Duration {
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }
 
-// lookupAccess tells what a tenant says of a caller. An answer that took so long that it is
-// old when it comes is asked for again: the first question is often the one that wakes the
-// tenant, and on a machine that is short of time a later one may be quicker.
+// lookupAccess returns what a tenant reports about a caller. It retries a response that is stale on arrival, because
+// the first request often has to activate the tenant.
 func (auth *Authenticator) lookupAccess(ctx context.Context, id accessKey) (t accessResult, err error) {
 	e := auth.cache.entry(id, auth.now())
 	for range accessAttempts {
@@ -198,7 +192,7 @@ func (auth *Authenticator) lookupOnce(ctx context.Context, id accessKey, e *acce
 	return t, e.err
 }
 
-// refreshAccess asks beside the call, with e locked.
+// refreshAccess refreshes an entry in the background. e.mu is held.
 func (auth *Authenticator) refreshAccess(id accessKey, e *accessEntry) {
 	done := make(chan struct{})
 	e.refreshing = done
@@ -239,15 +233,14 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 	return reply.GetAccess(), nil
 }
 
-// Unreachable is what callers hear of a tenant that cannot be asked.
+// Unreachable is the error for a caller whose tenant is unavailable.
 func Unreachable() error {
 	return kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "Permissions cannot be checked right now. Retry later.").After(time.Second)
 }
 
-// admitToken completes what a verified token says by what its tenant says. A tenant
-// that cannot be asked lets nobody in, for it may have been suspended, or the role taken:
-// but for a search that may be stale, by the token's own roles. The knowledge base
-// answers that when the store is away, in which time nothing can be taken either.
+// admitToken completes a verified token with its tenant's state and role bindings. If the tenant is unavailable, it
+// admits only searches, with the token's own roles. A knowledge base serves those only as stale results while the
+// store is down, when nothing can be revoked either.
 func (auth *Authenticator) admitToken(ctx context.Context, spec connect.Spec, p Principal) (Principal, error) {
 	t, err := auth.lookupAccess(ctx, accessKey{tenant: p.Tenant, subject: p.Subject})
 	if err != nil && ctx.Err() != nil {
@@ -274,7 +267,7 @@ func (auth *Authenticator) admitToken(ctx context.Context, spec connect.Spec, p 
 	return p, nil
 }
 
-// noteTenant notes what a tenant tells of itself, and when it was asked.
+// noteTenant records the tenant's own state, and when it was requested.
 func (p *Principal) noteTenant(a *nodev1.Access, asked time.Time) {
 	p.checkedAt, p.hasGroups = asked, a.GetHasGroups()
 	if s := a.GetSince(); s != nil {

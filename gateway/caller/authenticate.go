@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// MaxTokenBytes bounds what is hashed and parsed for somebody not known yet.
+// MaxTokenBytes bounds what is hashed and parsed for an unauthenticated caller.
 const MaxTokenBytes = 8 << 10
 
 var (
@@ -49,20 +49,18 @@ func BearerToken(header string) (string, bool) {
 	return token, true
 }
 
-// Unauthenticated says one thing for every way a credential can be wrong, so
-// that trying tokens teaches nothing.
+// Unauthenticated returns the same error for every invalid credential, so that probing reveals nothing.
 func Unauthenticated() *kb.Error {
 	return kb.Errorf(kb.CodeUnauthenticated, kb.ReasonUnauthenticated,
 		"A valid token or API key is required. Send it in the header Authorization: Bearer TOKEN.")
 }
 
-// credentialKind is one kind of credential: how its token is verified, and whether its
-// holder may use a method.
+// credentialKind verifies and authorizes the credentials of tenants, or those of operators.
 type credentialKind struct {
-	// verify notes who it is in the call and tells when the credential ends.
+	// verify stores the caller in c, and returns when the credential expires.
 	verify func(ctx context.Context, spec connect.Spec, token string, c *Call) (time.Time, error)
 	may    func(c *Call, need permission) bool
-	// count counts the call, whatever becomes of it from here; nil: it is not limited.
+	// count charges the call to its rate limits. It is nil if there are none.
 	count func(ctx context.Context, info *connect.CallInfo) error
 }
 
@@ -85,8 +83,8 @@ func (auth *Authenticator) AuthenticateOperator(next connect.ServerFunc) connect
 	})
 }
 
-// admit finds out who calls and checks the method's role. What has an end of its own, such
-// as an upload, is judged when it begins; a watch, which has none, ends with the credential.
+// admit authenticates the caller and checks the method's role. A call that ends by itself, such as an upload, is
+// checked when it begins. A watch ends when its credential expires.
 func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		info, ok := connect.CallInfoForServerContext(ctx)
@@ -210,11 +208,12 @@ func (who credentialKind) authorize(c *Call, procedure string) error {
 	return nil
 }
 
-// IsLockedOut tells the refusals of good credentials of a tenant that is not active.
+// IsLockedOut reports whether err refuses a valid credential of a suspended or deleted tenant.
 func IsLockedOut(err error) bool {
 	return kb.Is(err, kb.ReasonTenantSuspended) || kb.Is(err, kb.ReasonTenantDeleted)
 }
 
+// IsUnavailable reports whether err is a domain error with code UNAVAILABLE.
 func IsUnavailable(err error) bool {
 	e, ok := errors.AsType[*kb.Error](err)
 	return ok && e.Code == kb.CodeUnavailable

@@ -15,7 +15,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Kinds of credentials, as the audit has them.
+// Kinds of credentials in the audit log.
 const (
 	CredentialToken    = "token"
 	CredentialAPIKey   = "api_key"
@@ -30,8 +30,8 @@ func WithCall(ctx context.Context, c *Call) context.Context {
 
 const headerIdempotencyKey = "Idempotency-Key"
 
-// NewHeader tells the grain who asks. The tenant is the credential's; no message of
-// a client is looked at here (B1).
+// NewHeader returns the header that identifies the caller to a grain. The tenant comes from the credential, never from
+// the request (B1).
 func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 	c := FromContext(ctx)
 	if !c.Principal.Valid() {
@@ -49,8 +49,7 @@ func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 	return h, completeHeader(ctx, h, key)
 }
 
-// completeHeader adds how long the caller waits and, for what changes something, the key
-// that makes a repetition safe.
+// completeHeader adds the remaining time and, for a write, the idempotency key.
 func completeHeader(ctx context.Context, h *nodev1.Header, key string) error {
 	if end, ok := ctx.Deadline(); ok {
 		left := time.Until(end)
@@ -97,7 +96,7 @@ func idempotencyKey(headers []string, field string) (string, error) {
 	return key, nil
 }
 
-// Call is what is known of the RPC being served. One goroutine at a time uses it.
+// Call is the state of the RPC being served. It is not safe for concurrent use.
 type Call struct {
 	RequestID string
 	Principal Principal // of the tenants' API

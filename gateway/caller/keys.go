@@ -24,8 +24,7 @@ var (
 	errRevoked = causedError{errors.New("the API key was revoked"), CauseKey, "revoked_api_key"}
 )
 
-// readKey reads an API key. One with a wrong checksum, or an id that no server made,
-// is refused without a question to anybody.
+// readKey parses an API key. It rejects a wrong checksum, or an id that no server issued, without asking the tenant.
 func (auth *Authenticator) readKey(text string) (apikey.Key, error) {
 	if len(auth.cfg.KeyPepper) < MinPepper {
 		return apikey.Key{}, errKey
@@ -48,8 +47,7 @@ func (auth *Authenticator) NewKey(tenant string) (apikey.Key, error) {
 	return apikey.New(tenant, auth.cfg.KeyPepper)
 }
 
-// admitKey finds out who holds an API key. A tenant that cannot be asked lets nobody
-// in: a key may have been revoked.
+// admitKey authenticates an API key. It fails if the tenant is unavailable, because the key may have been revoked.
 func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principal, error) {
 	t, err := auth.lookupAccess(ctx, accessKey{tenant: k.Tenant, key: k.ID})
 	a := t.access
@@ -78,8 +76,7 @@ func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principa
 	return p, nil
 }
 
-// keyUsage tells tenants when their keys are used: once a minute each, and those of a
-// moment together.
+// keyUsage reports the last use of API keys to their tenants, in batches, and once a minute per key.
 type keyUsage struct {
 	mu       sync.Mutex
 	reported map[accessKey]time.Time
@@ -115,7 +112,7 @@ func (u *keyUsage) record(auth *Authenticator, p Principal, remote string) {
 	}
 }
 
-// flush sends what was gathered. Lost, it costs a minute of a last use.
+// flush sends a tenant's batch. If that fails, the keys' last-use times are at most a minute behind.
 func (u *keyUsage) flush(auth *Authenticator, tenant string) {
 	u.mu.Lock()
 	uses := u.pending[tenant]

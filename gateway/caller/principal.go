@@ -23,20 +23,19 @@ type OperatorVerifier interface {
 	VerifyOperator(ctx context.Context, token string) (Operator, error)
 }
 
-// Meters counts what is limited in windows of time.
+// Meters provides the rate limiters of tenants.
 type Meters interface {
-	// Account finds what counts for a tenant. It costs a look-up; the account is kept.
+	// Account looks up a tenant's rate limiter. Callers may keep it.
 	Account(tenant string, m tenant.Meter) Account
 }
 
-// Account counts for one tenant.
+// Account is one rate limiter of one tenant.
 type Account interface {
-	// Take counts one. The error is a *kb.Error when the limit is reached or cannot be
-	// read, or the context's; what is known comes with it.
+	// Take spends one token. The error is a *kb.Error if the limit is reached or unavailable, or the context's.
 	Take(ctx context.Context) (tenant.TokenState, error)
 	// TakeForEndUser is like Take, but leaves the share that is reserved for editors and admins.
 	TakeForEndUser(ctx context.Context) (tenant.TokenState, error)
-	// Ended reports whether there is another account by now. This one still counts, slowly.
+	// Ended reports whether the account was evicted. It still works, but more slowly than its successor.
 	Ended() bool
 }
 
@@ -61,7 +60,7 @@ type Operator struct {
 // Valid reports whether the subject is fit to record with.
 func (o Operator) Valid() bool { return ValidSubject(o.Subject) }
 
-// Principal is who asks, as told by a verified credential.
+// Principal is the caller that a verified credential identifies.
 type Principal struct {
 	Tenant    string
 	Subject   string
@@ -81,16 +80,16 @@ type Principal struct {
 	// GroupsIncomplete means that the token has groups that it does not list. See [kb.Reader].
 	GroupsIncomplete bool
 
-	Reader    *nodev1.Reader // the user or key with all its groups; see [Gateway.resolveGroups]
+	Reader    *nodev1.Reader // the user or key with all its groups; see [Authenticator.resolveGroups]
 	hasGroups bool           // the tenant has a group directory, or roles that are bound to groups
 
 	calls      Account // counts the tenant's calls; nil when it is not at hand
-	Unverified bool    // a token whose tenant could not be asked
+	Unverified bool    // the tenant was unavailable, so only the token's own roles apply
 
 	Claims   *nodev1.ScopedTokenClaims // of a scoped token
 	keyLimit int32                     // calls per minute of the API key; 0: no limit
 
-	checkedAt   time.Time // when the tenant was asked for what it says of the caller
+	checkedAt   time.Time // when the cached access was requested
 	TenantSince time.Time // when a former tenant of the same name was erased; zero: there was none
 }
 

@@ -21,16 +21,15 @@ const (
 	headerPolicy    = "Ratelimit-Policy"
 )
 
-// Of calls that are not counted a caller has so many at once, and one more each time.
+// The burst and the refill interval of a caller's uncounted calls.
 const (
 	uncountedBurst = 30
 	uncountedEvery = 2 * time.Second
 )
 
-// countCall counts a call of a tenant: each that shows a good credential, whatever becomes
-// of it then. A stream counts when it opens, and once. What shows a tenant at its limit
-// why, and what takes access away, does not count while it is seldom: by caller and node,
-// so that who floods with one credential cannot keep the others from revoking it.
+// countCall charges an authenticated call to its rate limits, whatever its outcome. A stream counts once, when it
+// opens. Calls that show usage or revoke access are exempt while they are infrequent. That allowance is per caller and
+// node, so a flood with one credential cannot keep others from revoking it.
 func (auth *Authenticator) countCall(ctx context.Context, info *connect.CallInfo) error {
 	if auth.cfg.Meters == nil {
 		return nil

@@ -2,11 +2,8 @@ package caller
 
 import "context"
 
-// Reauthenticate looks again who calls, in a call that has gone on for longer than what is
-// known of callers is good for: an open stream ends, and a long upload is refused,
-// when a key was revoked, a role taken or the tenant suspended meanwhile. A role may
-// have been given, too. The knowledge base has the last word, as ever, with the
-// grants it is told of now.
+// Reauthenticate checks the caller again if the call has outlived its cached access. It ends a stream or an upload
+// after a key or role was revoked, or the tenant suspended, and picks up newly granted roles.
 func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	c := FromContext(ctx)
 	p := c.Principal
@@ -19,7 +16,7 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	case err != nil && ctx.Err() != nil:
 		return ctx.Err()
 	case !t.fresh:
-		return Unreachable() // as at the adapter; a stream waits and tries again
+		return Unreachable() // a stream retries
 	case p.KeyID != "" && a.GetKey() == nil:
 		c.AuthFailure = authFailure(errRevoked)
 		return Unauthenticated()

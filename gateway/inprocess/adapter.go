@@ -14,7 +14,7 @@ import (
 	"connectrpc.com/connect/v2/connectinprocess"
 )
 
-// Adapter serves another protocol beside the API's own.
+// Adapter serves another protocol on top of the API.
 type Adapter struct {
 	// Protocol is its name in the log, such as mcp.
 	Protocol string

@@ -32,10 +32,10 @@ type Figures struct {
 
 // history is what the store has of some days.
 type history struct {
-	now   time.Time
-	days  map[journal.Day]journal.Usage
-	lives map[journal.Day]*served
-	first journal.Day // of which anything is known
+	now    time.Time
+	days   map[journal.Day]journal.Usage
+	uptime map[journal.Day]*served
+	first  journal.Day // of which anything is known
 }
 
 // served is what all nodes together told of a day.
@@ -45,15 +45,15 @@ type served struct {
 }
 
 func newHistory(now time.Time, days []journal.DayUsage, lives []journal.NodeDay, first journal.Day) *history {
-	h := &history{now: now, days: make(map[journal.Day]journal.Usage), lives: make(map[journal.Day]*served), first: first}
+	h := &history{now: now, days: make(map[journal.Day]journal.Usage), uptime: make(map[journal.Day]*served), first: first}
 	for _, d := range days {
 		h.days[d.Day] = d.Usage
 	}
 	for _, l := range lives {
-		s := h.lives[l.Day]
+		s := h.uptime[l.Day]
 		if s == nil {
 			s = new(served)
-			h.lives[l.Day] = s
+			h.uptime[l.Day] = s
 		}
 		for i := range min(len(l.Up), len(s.up)) {
 			s.up[i] |= l.Up[i]
@@ -72,7 +72,7 @@ func (h *history) figures(from, to journal.Day) Figures {
 		f.Add(h.days[day])
 		u, m := h.minutes(day)
 		up, minutes = up+u, minutes+m
-		if s := h.lives[day]; s != nil {
+		if s := h.uptime[day]; s != nil {
 			searches, relevance = searches+s.searches, relevance+s.relevance
 		}
 	}
@@ -102,7 +102,7 @@ func share(sum float64, n int64) float64 {
 // minutes tells in how many minutes of a day a node served, and how many there were: those that
 // are over, since the first one in which any node did.
 func (h *history) minutes(day journal.Day) (up, all int) {
-	s, from, to := h.lives[day], 0, minutesADay
+	s, from, to := h.uptime[day], 0, minutesADay
 	switch today := journal.DayOf(h.now); {
 	case day < h.first || day > today:
 		return 0, 0

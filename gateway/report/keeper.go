@@ -203,7 +203,7 @@ func (k *Keeper) Report(ctx context.Context, tenant string, days int) (each []Fi
 		return nil, Figures{}, err
 	}
 	if tenant != "" { // nodes do not tell whose searches they judged
-		for _, s := range h.lives {
+		for _, s := range h.uptime {
 			s.searches, s.relevance = 0, 0
 		}
 	}

@@ -10,8 +10,7 @@ import (
 	"connectrpc.com/connect/v2"
 )
 
-// Times of one request. The unary default and the idle times are engineering
-// choices; the cap keeps one client from holding a grain's attention for long.
+// Timeouts of a request. The cap keeps one client from occupying a grain for long.
 const (
 	DefaultUnaryTime = 30 * time.Second
 	MaxUnaryTime     = 60 * time.Second
@@ -22,22 +21,22 @@ const (
 
 type connectionKey struct{}
 
-// Connection moves the deadlines of the connection under a request. A context
-// cannot do it: a read that waits for a silent client does not look at one.
+// Connection controls the deadlines of a request's connection. A context cannot, because a blocked read ignores it.
 type Connection struct {
 	control *http.ResponseController
 	idle    IdleTimes
 }
 
-// IdleTimes are the longest pauses of a client.
+// IdleTimes are the timeouts for a client that stalls.
 type IdleTimes struct{ Read, Write time.Duration }
 
+// ConnectionOf returns the connection of a request. Without one, its methods set no deadlines.
 func ConnectionOf(ctx context.Context) Connection {
 	c, _ := ctx.Value(connectionKey{}).(Connection)
 	return c
 }
 
-// Reading allows the client one more pause while it sends, and the answer its time after it.
+// Reading extends the deadlines for one more message from the client.
 func (c Connection) Reading() {
 	if c.control != nil {
 		now := time.Now()
@@ -46,9 +45,8 @@ func (c Connection) Reading() {
 	}
 }
 
-// Streaming says that the request is read to its end and that the answer takes
-// its time. Both deadlines must go: when one passes, HTTP/1.1 ends the context and
-// HTTP/2 resets the stream, even if nobody is reading or writing just then.
+// Streaming clears both deadlines once the request is read. If either passed, HTTP/1.1 would cancel the context and
+// HTTP/2 reset the stream, even without I/O in progress.
 func (c Connection) Streaming() {
 	if c.control != nil {
 		_ = c.control.SetReadDeadline(time.Time{})
@@ -56,7 +54,7 @@ func (c Connection) Streaming() {
 	}
 }
 
-// Send gives one message of a stream its time to be written.
+// Send runs write with the timeout of one stream message.
 func (c Connection) Send(write func() error) error {
 	if c.control == nil {
 		return write()
@@ -77,7 +75,7 @@ func WithConnection(w http.ResponseWriter, r *http.Request, idle IdleTimes) *htt
 	return r.WithContext(context.WithValue(r.Context(), connectionKey{}, c))
 }
 
-// NoStore keeps an answer out of every cache.
+// NoStore keeps the response out of HTTP caches.
 func NoStore(ctx context.Context) {
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
 		info.ResponseHeader().Set("Cache-Control", "no-store")
@@ -87,7 +85,7 @@ func NoStore(ctx context.Context) {
 // PieceBytes is the size of one message of a download.
 const PieceBytes = 256 << 10
 
-// Sender makes messages of what is written.
+// Sender is an io.Writer that sends messages of at most [PieceBytes].
 type Sender func([]byte) error
 
 func (f Sender) Write(p []byte) (int, error) {
@@ -101,7 +99,7 @@ func (f Sender) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Receiver reads the data messages of an import.
+// Receiver is an io.Reader over the data messages of a client stream.
 type Receiver struct {
 	Ctx  context.Context
 	Next func() ([]byte, error) // of the stream

@@ -25,8 +25,8 @@ var Codes = map[kb.Code]connect.Code{
 	kb.CodeUnauthenticated:    connect.CodeUnauthenticated,
 }
 
-// PreferCause prefers the reason a context was ended for (shutdown, an expired
-// credential) over the bare fact that it ended. What a grain decided stays.
+// PreferCause replaces a context's error with its cause, such as a shutdown or an expired credential. It keeps a
+// grain's own error.
 func PreferCause(ctx context.Context, err error) error {
 	if ctx.Err() == nil || err == nil {
 		return err
@@ -40,7 +40,7 @@ func PreferCause(ctx context.Context, err error) error {
 	return err
 }
 
-// Invalid is a request that is wrong in one field.
+// Invalid returns an INVALID_ARGUMENT error about one field.
 func Invalid(reason, field, format string, args ...any) *kb.Error {
 	e := kb.Errorf(kb.CodeInvalidArgument, reason, format, args...)
 	if field != "" {

@@ -11,14 +11,14 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// TakeRequestID takes the key of a request out of it: what is asked is the same with and without.
+// TakeRequestID removes the idempotency key from a request, so that it is not part of the request's hash.
 func TakeRequestID(requestID *string) string {
 	key := *requestID
 	*requestID = ""
 	return key
 }
 
-// DomainError is the error of a grain's reply.
+// DomainError converts the error in a grain's reply.
 func DomainError(e *nodev1.Error) *kb.Error {
 	out := &kb.Error{
 		Code: kb.Code(e.GetCode()), Reason: e.GetReason(), Message: e.GetMessage(),
@@ -63,15 +63,14 @@ type Grains interface {
 	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
 }
 
-// A stream rides out an owner's move, which takes seconds, and gives up
-// after patience: a client that knows is better off than one that hopes.
+// A stream or an import retries while a grain moves, which takes seconds, and gives up after RetryTimeout.
 const (
 	RetryTimeout = 30 * time.Second
 	MinBackoff   = 50 * time.Millisecond
 	MaxBackoff   = 2 * time.Second
 )
 
-// IsTransient reports whether a read that failed so may succeed a little later.
+// IsTransient reports whether a retry may succeed after err.
 func IsTransient(err error) bool {
 	if e, ok := errors.AsType[*kb.Error](err); ok {
 		return e.Code == kb.CodeUnavailable || e.Code == kb.CodeDeadlineExceeded || e.Reason == kb.ReasonBusy
@@ -79,6 +78,7 @@ func IsTransient(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded)
 }
 
+// Sleep waits for d, or until ctx ends.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -10,6 +10,7 @@ import (
 // DefaultPage is the size of a page if the request sets none.
 const DefaultPage = 50
 
+// PageLimit returns the requested page size, or the default.
 func PageLimit(asked int32) int {
 	if asked <= 0 {
 		return DefaultPage
@@ -17,7 +18,7 @@ func PageLimit(asked int32) int {
 	return int(asked)
 }
 
-// PageToken is a page token: where a list goes on, and which list. It is "" at the end.
+// PageToken encodes a position in the list that list identifies. It is empty at the end.
 func PageToken(after string, list ...string) string {
 	if after == "" {
 		return ""

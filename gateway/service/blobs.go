@@ -31,7 +31,7 @@ func (b *Backend) StoreBlob(ctx context.Context, body io.Reader) (journal.BlobIn
 	return w.Commit(ctx)
 }
 
-// DeleteBlobs is a courtesy to the disk: what it misses is collected within a day.
+// DeleteBlobs deletes unclaimed blobs early. Garbage collection removes any that it misses within a day.
 func (b *Backend) DeleteBlobs(ctx context.Context, ids ...string) {
 	if len(ids) == 0 {
 		return
@@ -66,15 +66,15 @@ type Files interface {
 }
 
 const (
-	// QuotaCheckBytes is how much of an upload travels before anybody asks for room: a document
-	// that is there already may be sent again, and small ones are decided when they are here.
+	// QuotaCheckBytes is the size from which an upload is checked against the storage quota while it arrives. Smaller ones
+	// are checked at the end, which lets a duplicate through at the limit.
 	QuotaCheckBytes = 1 << 20
-	// QuotaCheckTimeout bounds the question. Without an answer the upload goes on: whether there
-	// is room is decided when it is whole.
+	// QuotaCheckTimeout bounds such a check. The upload continues without an answer, because it is checked again at the
+	// end.
 	QuotaCheckTimeout = 3 * time.Second
 )
 
-// CheckTenantQuota asks the tenant, for an upload whose knowledge base is not named yet.
+// CheckTenantQuota checks an upload that names no knowledge base yet against the tenant's storage quota.
 func (b *Backend) CheckTenantQuota(ctx context.Context, size int64) error {
 	if size < QuotaCheckBytes {
 		return nil
@@ -85,7 +85,7 @@ func (b *Backend) CheckTenantQuota(ctx context.Context, size int64) error {
 	return KeepRejection(err)
 }
 
-// KeepRejection passes on that there is no room, or nothing that could have any.
+// KeepRejection returns err if a quota check rejected the upload, and nil if it could not be made.
 func KeepRejection(err error) error {
 	if IsRejected(err) && !kb.Is(err, kb.ReasonUnknownOperation) {
 		return err
@@ -93,7 +93,7 @@ func KeepRejection(err error) error {
 	return nil
 }
 
-// SizeLimit is what a document or a file of a tenant may have.
+// SizeLimit returns the maximum size of a tenant's document or file.
 func (b *Backend) SizeLimit(t *v1.TenantLimits) int64 {
 	return min(b.MaxUpload, max(t.GetFileBytes(), settings.DefaultFileBytes)) // nodes of the first release do not tell
 }

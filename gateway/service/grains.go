@@ -18,8 +18,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// rejection is an error in a grain's own reply, as against one of the delivery: the
-// grain decided, and nothing was applied.
+// rejection is an error in a grain's reply, as opposed to a delivery error: the grain applied nothing.
 type rejection struct{ decided *kb.Error }
 
 // Error implements error.
@@ -28,8 +27,8 @@ func (r rejection) Error() string { return r.decided.Error() }
 // Unwrap lets errors.As find the domain error.
 func (r rejection) Unwrap() error { return r.decided }
 
-// IsRejected reports whether err proves that the grain did not take what it was sent.
-// BUSY does not: it may stand for the second try of a call whose first one went through.
+// IsRejected reports whether err proves that the grain did not apply the call. BUSY does not, because it may come from
+// the retry of a call that succeeded.
 func IsRejected(err error) bool {
 	r, ok := errors.AsType[rejection](err)
 	if !ok || r.decided.Reason == kb.ReasonBusy {
@@ -57,7 +56,7 @@ func (b *Backend) AskKnowledgeBase(ctx context.Context, id string, msg *nodev1.K
 	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
 }
 
-// AskForImport sends an operation that is part of a call, under a key of its own.
+// AskForImport sends one operation of an import, under its own idempotency key.
 func (b *Backend) AskForImport(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
 	h, err := caller.NewHeader(ctx, "")
 	if err != nil {
@@ -67,6 +66,7 @@ func (b *Backend) AskForImport(ctx context.Context, id string, msg *nodev1.Knowl
 	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
 }
 
+// AskKnowledgeBaseWith sends an operation to a knowledge base under the given header.
 func (b *Backend) AskKnowledgeBaseWith(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, h *nodev1.Header) (*nodev1.KnowledgeBaseReply, error) {
 	if err := b.Auth.PrepareAccess(ctx, msg, h); err != nil {
 		return nil, err
@@ -97,6 +97,7 @@ func (b *Backend) AskTenant(ctx context.Context, msg *nodev1.TenantCall, key str
 	return b.AskTenantWith(ctx, msg, h)
 }
 
+// AskTenantWith sends an operation to the tenant that the header names.
 func (b *Backend) AskTenantWith(ctx context.Context, msg *nodev1.TenantCall, h *nodev1.Header) (*nodev1.TenantReply, error) {
 	msg.Header = h
 	answer, err := b.Grains.Ask(ctx, rpc.KindTenant, h.GetTenant(), h.GetTenant(), msg)
@@ -113,12 +114,13 @@ func (b *Backend) AskTenantWith(ctx context.Context, msg *nodev1.TenantCall, h *
 	return reply, nil
 }
 
-// ChangeTenant sends a tenant what answers with nothing but that it is done.
+// ChangeTenant sends the caller's tenant an operation that has no result.
 func (b *Backend) ChangeTenant(ctx context.Context, msg *nodev1.TenantCall, key string) (*emptypb.Empty, error) {
 	reply, err := b.AskTenant(ctx, msg, key)
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
+// ChangeGroupCall wraps a change of the group directory.
 func ChangeGroupCall(change *nodev1.ChangeGroup) *nodev1.TenantCall {
 	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_ChangeGroup{ChangeGroup: change}}
 }
@@ -132,8 +134,8 @@ func (b *Backend) RequireUpgradeFor(options ...string) error {
 	return nil
 }
 
-// Classify finds the domain error in err, or makes one that says nothing but
-// where to look. nil means that the caller cancelled.
+// Classify returns the domain error in err. It logs any other error, and returns INTERNAL with the request id. It
+// returns nil if the caller canceled.
 func (b *Backend) Classify(ctx context.Context, spec connect.Spec, err error) *kb.Error {
 	err = rpc.PreferCause(ctx, err)
 	if e, ok := errors.AsType[*kb.Error](err); ok && e != nil {

@@ -18,8 +18,8 @@ import (
 // feedbackPage is how much feedback an export holds at a time.
 const feedbackPage = 200
 
-// feedback writes what was said of answers. It is listed from the newest on and written from
-// the oldest on: the pages are looked through first, and then read again from the end.
+// feedback writes the feedback, oldest first. It is listed newest first, so the page tokens are collected and then
+// read in reverse.
 func (e *exporter) feedback(w *archive.Writer) error {
 	newest, err := e.listFeedback("")
 	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {

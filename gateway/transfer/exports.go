@@ -138,7 +138,7 @@ func (s archives) exportPart(ctx context.Context, w *archive.TenantWriter, name 
 	return w.End(part, erased)
 }
 
-// newCompressor gives what an archive is written to, and what ends it.
+// newCompressor returns the writer of an archive, and a function that flushes it.
 func newCompressor(c v1.Compression, send func([]byte) error) (io.Writer, func() error) {
 	out := bufio.NewWriterSize(rpc.Sender(send), rpc.PieceBytes)
 	if c == v1.Compression_COMPRESSION_NONE {

@@ -81,7 +81,7 @@ type fileImporter struct {
 	used  map[string]bool             // those that became a file's
 	list  []archive.Document
 	bytes int64
-	next  int64 // of them, at which room is asked for
+	next  int64 // size at which the quota is checked next
 }
 
 // Header implements archive.Sink.

@@ -123,7 +123,7 @@ func (im *importer) claim(sha string) (journal.BlobInfo, error) {
 	return info, err
 }
 
-// ask sends a keyed operation, again and again while its owner moves.
+// ask sends a keyed operation, and retries while its owner moves.
 func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
 	backoff, since := rpc.MinBackoff, time.Now()
 	from := im.ctx

@@ -80,7 +80,7 @@ type importer struct {
 	known     bool                        // the request came before: what it needs may be there already
 	whole     bool                        // all that was given is claimed
 	bytes     int64                       // of sources so far
-	nextCheck int64                       // of them, at which room is asked for
+	nextCheck int64                       // size at which the quota is checked next
 	plan      journal.BlobWriter          // lines of documents to add
 	planID    string                      // its blob
 	archives  map[string]bool             // ids of the ZIP and tar documents that have members
@@ -150,7 +150,7 @@ func (im *importer) abort() {
 	}
 }
 
-// explain says to the client what is wrong with its archive.
+// explain converts an archive error for the client.
 func (im *importer) explain(err error) error {
 	if errors.Is(err, archive.ErrInvalid) {
 		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive cannot be imported: %v.", err)
@@ -209,7 +209,7 @@ func (im *importer) probe() error {
 	return service.KeepRejection(err)
 }
 
-// checkQuota asks for room whenever what has come so far has doubled.
+// checkQuota checks the storage quota each time the received sources have doubled.
 func (im *importer) checkQuota(size int64) error {
 	im.bytes += size
 	if im.known || im.bytes < im.nextCheck {

@@ -28,7 +28,7 @@ type node struct {
 	draining bool
 	boot     int
 	bootID   string
-	history  int // of the store when this life began
+	history  int // of the store when this incarnation began
 	m        protocol.Node
 	place    *protocol.Placement
 	grains   [maxKeys]grain
@@ -70,7 +70,7 @@ func (n *node) clock() time.Duration {
 	return n.offset + time.Duration(float64(t)*n.rate)
 }
 
-// boot0 starts a new life without letting it act yet.
+// boot0 starts a new incarnation without letting it act yet.
 func (n *node) boot0() { n.bootAs(n.w.newBoot()) }
 
 func (n *node) bootAs(id string) {
@@ -287,7 +287,7 @@ func (n *node) report() {
 	}
 }
 
-// ended is the end of this life.
+// ended is the end of this incarnation.
 func (n *node) ended(why error) {
 	w := n.w
 	n.up = false
@@ -356,7 +356,7 @@ func (n *node) scanWakeups() {
 	})
 }
 
-// owner is the node that n's view gives k to, if that life of it is still there.
+// owner is the node that n's view gives k to, if that incarnation of it is still there.
 func (w *world) owner(n *node, k int) *node {
 	o, ok := n.place.Owner(identity(k))
 	if !ok {

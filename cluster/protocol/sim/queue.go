@@ -3,7 +3,7 @@ package sim
 import "time"
 
 // event is something that happens at an instant, at a node if n is set: then it
-// waits while the node is stopped, and is lost if that life of it ends.
+// waits while the node is stopped, and is lost if that incarnation of it ends.
 type event struct {
 	at   time.Duration
 	seq  uint64 // events of one instant happen in the order they were made

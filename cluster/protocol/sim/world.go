@@ -193,7 +193,7 @@ func (w *world) run() {
 	}
 }
 
-// at lets fn happen at a time, in the present life of n if it is set.
+// at lets fn happen at a time, in the current incarnation of n if it is set.
 func (w *world) at(t time.Duration, n *node, fn func()) {
 	w.seq++
 	e := event{at: max(t, w.now), seq: w.seq, n: n, fn: fn}

@@ -48,7 +48,7 @@ func (t *timed) add(d time.Duration) {
 func (t *timed) take() spent { return spent{t.n.Swap(0), time.Duration(t.nanos.Swap(0))} }
 
 func newWork() *work {
-	w := &work{used: cluster.ProcessorTime(), at: time.Now()}
+	w := &work{used: cluster.CPUTime(), at: time.Now()}
 	w.memory, _ = metrics.MemoryLimit()
 	if limit := float64(debug.SetMemoryLimit(-1)); w.memory == 0 || limit < w.memory {
 		w.memory = limit
@@ -83,7 +83,7 @@ const beatsAMinute = int(time.Minute / scaling.BeatEvery)
 
 // beat takes in what happened since the last one.
 func (w *work) beat(now time.Time) {
-	used := cluster.ProcessorTime()
+	used := cluster.CPUTime()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if took := now.Sub(w.at); took > 0 {

@@ -129,10 +129,8 @@ func (s documents) add(ctx context.Context, a addition, body io.Reader) (*nodev1
 	return s.offer(ctx, a, blob)
 }
 
-// offer sends a stored blob to the knowledge base, and deletes it again when the
-// knowledge base says that it does not take it. Also after an answer that the
-// document was there already it stays for the store's collection: deleting a blob
-// that was claimed after all would lose a document, keeping one costs a day of disk.
+// offer sends a stored blob to the knowledge base, and deletes it if that rejects it. After a duplicate it is left to
+// garbage collection, because deleting a claimed blob would lose a document.
 func (s documents) offer(ctx context.Context, a addition, blob journal.BlobInfo) (*nodev1.AddDocumentResult, error) {
 	result, err := s.send(ctx, a, &nodev1.SourceRef{Blob: blob.ID, SizeBytes: blob.Size, Sha256: blob.SHA256})
 	if service.IsRejected(err) {
@@ -153,8 +151,7 @@ func (s documents) send(ctx context.Context, a addition, source *nodev1.SourceRe
 	return rpc.Result(reply.GetAddDocument(), err)
 }
 
-// CheckURL checks the form only. Where the address leads is checked by the one
-// who dials it, on every hop.
+// CheckURL checks a URL's syntax. The fetcher checks its address, on every redirect.
 func CheckURL(raw string) error {
 	u, err := url.Parse(raw)
 	switch {

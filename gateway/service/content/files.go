@@ -21,8 +21,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Files serves granary.v1.FileService. What changes files the tenant's grain decides; they are
-// read from the store, which has them as they were committed.
+// Files serves granary.v1.FileService. The tenant's grain decides writes; reads go to the store.
 type Files struct{ documents }
 
 // storedFiles is how many files are read at a time, for a list.
@@ -123,7 +122,7 @@ func (s Files) UploadPart(ctx context.Context, stream granaryv1connect.FileServi
 	return &v1.UploadPartResponse{UploadToken: token, SizeBytes: blob.Size}, err
 }
 
-// receiveFile writes what a client sends into a blob, for as long as there is room.
+// receiveFile writes a client's stream into a blob, within the storage quota.
 func (s Files) receiveFile(ctx context.Context, next func() ([]byte, error)) (journal.BlobInfo, error) {
 	asked := int64(service.QuotaCheckBytes)
 	return s.receive(ctx, next, func(ctx context.Context, size int64) error {

@@ -7,8 +7,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// quotaCheck asks an upload's knowledge base whether there is room for what has come so far,
-// whenever that has doubled: so little more travels than fits.
+// quotaCheck checks an upload against the storage quota each time its size has doubled, so that little more arrives
+// than fits.
 type quotaCheck struct {
 	s    documents
 	add  addition

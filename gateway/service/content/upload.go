@@ -53,7 +53,7 @@ func (s documents) UploadDocument(ctx context.Context, stream granaryv1connect.D
 
 // receive writes what next gives into a blob, until io.EOF. It stops reading at the first
 // message that is wrong or passes the cap; the blob is then discarded.
-func (s documents) receive(ctx context.Context, next func() ([]byte, error), room func(ctx context.Context, size int64) error) (journal.BlobInfo, error) {
+func (s documents) receive(ctx context.Context, next func() ([]byte, error), checkQuota func(ctx context.Context, size int64) error) (journal.BlobInfo, error) {
 	w, err := s.Blobs.CreateBlob(ctx, caller.FromContext(ctx).Principal.Tenant)
 	if err != nil {
 		return journal.BlobInfo{}, err
@@ -75,7 +75,7 @@ func (s documents) receive(ctx context.Context, next func() ([]byte, error), roo
 				return journal.BlobInfo{}, err
 			}
 		}
-		if err := room(ctx, size); err != nil {
+		if err := checkQuota(ctx, size); err != nil {
 			return journal.BlobInfo{}, err
 		}
 		if _, err := w.Write(data); err != nil {
@@ -84,8 +84,8 @@ func (s documents) receive(ctx context.Context, next func() ([]byte, error), roo
 	}
 }
 
-// checkSize tells how large a document or a file may become that has size bytes so far, or
-// refuses it. The tenant is asked only about what not every tenant may have.
+// checkSize returns the size limit of a document or file, or an error if size exceeds it. It asks the tenant only
+// above the limit that all tenants have.
 func (s documents) checkSize(ctx context.Context, size int64) (int64, error) {
 	most := min(s.MaxUpload, settings.DefaultFileBytes)
 	if size > most && size <= s.MaxUpload {

@@ -27,7 +27,7 @@ type Cluster interface {
 	// Relocate places a tenant on a node, "" where the table has it. It returns
 	// when the view says so; no change is no error.
 	Relocate(ctx context.Context, tenant, node string) error
-	// FinishUpgrade ends the way back to the release before, or with dryRun tells how far it is.
+	// FinishUpgrade ends the rollback window, or with dryRun tells how far it is.
 	FinishUpgrade(ctx context.Context, dryRun bool) (ClusterUpgrade, error)
 	// AcknowledgeRewind deletes the reports of a database that went back in time, and counts them.
 	AcknowledgeRewind(ctx context.Context) (int64, error)
@@ -124,7 +124,7 @@ type ClusterMember struct {
 }
 
 // ClusterOverride keeps a tenant on a node: as an operator wants it, or for the
-// load, until there is room where the table has it.
+// load, until there is capacity where the table has it.
 type ClusterOverride struct {
 	Tenant, Node string
 	Automatic    bool
@@ -202,7 +202,7 @@ type ClusterHealth struct {
 	Active   int              // members that join, are live or drain
 }
 
-// ClusterBreaker is a service that a node leaves alone for a while, since it failed.
+// ClusterBreaker is an open or half-open circuit breaker of a node.
 type ClusterBreaker struct {
 	Node, Service, Operation string
 	HalfOpen                 bool // a few calls are let through
@@ -241,7 +241,7 @@ type ClusterAdvice struct {
 const (
 	MoveOverloaded = "OVERLOADED" // the node it leaves is
 	MoveSick       = "SICK"       // the node it leaves is
-	MoveHome       = "HOME"       // the table's node has room again
+	MoveHome       = "HOME"       // the table's node has capacity again
 )
 
 // ClusterMove is a tenant that changes its node.

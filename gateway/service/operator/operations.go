@@ -64,7 +64,7 @@ func (s operations) ListNodes(ctx context.Context, req *v1.ListNodesRequest) (*v
 	if err != nil {
 		return nil, err
 	}
-	// A name may stand twice for a moment: the life that ended and the next one.
+	// A name may stand twice for a moment: a node's previous and current incarnation.
 	key := func(n ClusterNode) string { return n.Name + "#" + n.Boot }
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n ClusterNode) bool { return key(n) <= after })
 	slices.SortFunc(nodes, func(a, b ClusterNode) int { return cmp.Compare(key(a), key(b)) })

@@ -94,7 +94,7 @@ func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.A
 	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})
 }
 
-// noAnswers is what callers hear who may see the knowledge base; to others there is none.
+// noAnswers returns ANSWERS_NOT_CONFIGURED to callers who may see the knowledge base, and NOT_FOUND to others.
 func (s answers) noAnswers(ctx context.Context, id string) error {
 	if _, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}}}, ""); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (s answers) noAnswers(ctx context.Context, id string) error {
 		With("setting", "answers.provider")
 }
 
-// statement names the places in documents that a statement rests on.
+// statement returns a statement with the citations of the hits that it names.
 func statement(text string, named []int, hits []*v1.Hit) *v1.AnswerStatement {
 	out := &v1.AnswerStatement{Text: text, Uncited: len(named) == 0}
 	for _, n := range named {
@@ -115,13 +115,13 @@ func statement(text string, named []int, hits []*v1.Hit) *v1.AnswerStatement {
 	return out
 }
 
-// inflightLimiter counts what tenants have under way. The zero value is ready.
+// inflightLimiter limits each tenant's concurrent answers. The zero value is ready.
 type inflightLimiter struct {
 	mu       sync.Mutex
 	inflight map[string]int
 }
 
-// acquire takes one of a tenant's turns, which ends when done is called.
+// acquire takes one of a tenant's slots, until done is called.
 func (t *inflightLimiter) acquire(tenant string, most int) (done func(), err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// trialsAtOnce hides the way to an embedding service, and leaves room for users' searches.
+// trialsAtOnce hides the latency of an embedding service, and leaves capacity for users' searches.
 const trialsAtOnce = 4
 
 // CreateTestRun implements the service.

@@ -13,10 +13,9 @@ import (
 	"granary.dev/granary/cluster/transport"
 )
 
-// sharing is the part of a node that exists only when it shares its grains with
-// others: the way to them, and its lives as a member. One goroutine (run) drives
-// the state machine of package protocol; everything else posts to it.
-type sharing struct {
+// membership is the part of a node that exists only in cluster mode: its connections to other nodes, and its
+// incarnations. One goroutine (run) drives the state machine of package protocol; all others post to it.
+type membership struct {
 	node        *Node
 	cfg         *Shared
 	log         *slog.Logger
@@ -26,18 +25,18 @@ type sharing struct {
 	server      *transport.Server
 	addr        string // where others reach this node
 
-	lease   atomic.Pointer[protocol.Lease]
-	life    atomic.Pointer[life] // the present one; nil while the node only routes
-	gossip  atomic.Pointer[gossiping]
-	newer   atomic.Int64  // highest version of a view heard of
-	poke    chan struct{} // something that run looks at has changed
-	pending atomic.Int64  // grains that are to be handed over
-	vitals  *vitals
-	far     latencies
-	dim     unreached
-	// lastShares is how much load each tenant made at the last look.
-	lastShares atomic.Pointer[map[string]float64]
-	lastView   atomic.Int64 // when the view changed last, Unix nanoseconds
+	lease       atomic.Pointer[protocol.Lease]
+	incarnation atomic.Pointer[incarnation] // the current one; nil while the node only routes
+	gossip      atomic.Pointer[gossipSession]
+	newer       atomic.Int64  // highest version of a view heard of
+	poke        chan struct{} // something that run looks at has changed
+	pending     atomic.Int64  // grains that are to be handed over
+	stats       *processStats
+	latencies   latencies
+	dim         dialFailures
+	// lastTenantLoads is how much load each tenant made in the last round.
+	lastTenantLoads atomic.Pointer[map[string]float64]
+	lastView        atomic.Int64 // when the view changed last, Unix nanoseconds
 
 	lapses, evictions atomic.Int64
 	relayed           atomic.Int64 // calls passed on between others
@@ -48,35 +47,35 @@ type sharing struct {
 	stop     context.CancelFunc
 	drain    chan struct{} // closed when the node is to leave
 	draining sync.Once
-	left     chan struct{} // closed when the node has left, or takes no share
+	left     chan struct{} // closed when the node has left, or is routing-only
 	started  chan error    // one answer: nil when the node is a member
 	answer   sync.Once
 	done     chan struct{} // closed when run has ended
 	wg       sync.WaitGroup
 }
 
-// tablesKept is how many partition tables are kept: two for each of the last
+// cachedTables is how many partition tables are kept: two for each of the last
 // few changes of the members.
-const tablesKept = 8
+const cachedTables = 8
 
-func newSharing(n *Node) (*sharing, error) {
+func newMembership(n *Node) (*membership, error) {
 	cfg := n.cfg.Shared
 	f, err := cfg.fingerprint()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	s := &sharing{node: n, cfg: cfg, log: n.log, fingerprint: f, tables: protocol.NewTables(cfg.Table, tablesKept),
+	s := &membership{node: n, cfg: cfg, log: n.log, fingerprint: f, tables: protocol.NewTables(cfg.Table, cachedTables),
 		poke: make(chan struct{}, 1), drain: make(chan struct{}), left: make(chan struct{}),
-		started: make(chan error, 1), done: make(chan struct{}), vitals: newVitals()}
+		started: make(chan error, 1), done: make(chan struct{}), stats: newProcessStats()}
 	s.lease.Store(&protocol.Lease{})
 	return s, nil
 }
 
-// start opens the port for other nodes and returns when this node is a member
-// (or, on one that takes no share, knows the view).
-func (s *sharing) start(ctx context.Context) error {
+// start opens the port for other nodes. It returns once this node is a member or, if it is routing-only, knows the
+// view.
+func (s *membership) start(ctx context.Context) error {
 	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout})
-	s.client.OnView(func(_ string, version int64) { s.heard(version) })
+	s.client.OnView(func(_ string, version int64) { s.observeVersion(version) })
 	var err error
 	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Database: s.cfg.Database, Logger: s.log, Handler: (*server)(s)})
 	if err != nil {
@@ -93,7 +92,7 @@ func (s *sharing) start(ctx context.Context) error {
 			s.log.Error("stopped serving requests from other nodes", slog.Any("error", err))
 		}
 	})
-	s.wg.Go(func() { s.vitals.run(s.ctx) })
+	s.wg.Go(func() { s.stats.run(s.ctx) })
 	s.wg.Go(s.balance)
 	go s.run()
 	select {
@@ -104,10 +103,9 @@ func (s *sharing) start(ctx context.Context) error {
 	}
 }
 
-// leave gives the node's share away and returns when it has left. It goes on
-// sending calls to the others. A node that has had no lease for the length of two
-// does not wait any longer: it cannot reach the store, and has lost its share.
-func (s *sharing) leave(ctx context.Context) error {
+// leave hands off the node's partitions and returns when it has left. The node still routes calls. It stops waiting
+// after two lease periods without a lease, because it has then lost its partitions anyway.
+func (s *membership) leave(ctx context.Context) error {
 	s.draining.Do(func() { close(s.drain) })
 	t := time.NewTicker(s.cfg.Timing.RenewEvery)
 	defer t.Stop()
@@ -122,7 +120,7 @@ func (s *sharing) leave(ctx context.Context) error {
 		case <-t.C:
 		}
 		switch {
-		case s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing), s.life.Load() == nil, s.phase() == "parting":
+		case s.lease.Load().Valid(s.cfg.Clock(), s.cfg.Timing), s.incarnation.Load() == nil, s.phase() == "parting":
 			held = s.cfg.Clock()
 		case s.cfg.Clock()-held > 2*s.cfg.Timing.TTL:
 			return fmt.Errorf("cluster: failed to leave the cluster: no lease for %v", 2*s.cfg.Timing.TTL)
@@ -130,8 +128,8 @@ func (s *sharing) leave(ctx context.Context) error {
 	}
 }
 
-// close ends everything of the node's that others see.
-func (s *sharing) close(ctx context.Context) error {
+// close closes the node's ports and connections.
+func (s *membership) close(ctx context.Context) error {
 	if s.stop == nil {
 		return nil // it never started
 	}
@@ -143,12 +141,11 @@ func (s *sharing) close(ctx context.Context) error {
 	return err
 }
 
-// run lives one life after the other: one that is given up by the others is
-// followed by a new one, one that left in order by sending calls on only.
-func (s *sharing) run() {
+// run runs incarnations in sequence. An eviction starts a new one; after a graceful leave the node only routes.
+func (s *membership) run() {
 	defer close(s.done)
 	for !s.cfg.Routes && s.ctx.Err() == nil {
-		why := s.live()
+		why := s.runIncarnation()
 		if why == nil {
 			break
 		}
@@ -162,10 +159,10 @@ func (s *sharing) run() {
 }
 
 // ready answers start, once.
-func (s *sharing) ready(err error) { s.answer.Do(func() { s.started <- err }) }
+func (s *membership) ready(err error) { s.answer.Do(func() { s.started <- err }) }
 
-// heard notes that somebody acts on a version of the view.
-func (s *sharing) heard(version int64) {
+// observeVersion records that another node acts on a version of the view.
+func (s *membership) observeVersion(version int64) {
 	for {
 		known := s.newer.Load()
 		if version <= known {
@@ -178,27 +175,27 @@ func (s *sharing) heard(version int64) {
 	}
 }
 
-// wake has run look at what others changed.
-func (s *sharing) wake() {
+// wake makes run check for changes.
+func (s *membership) wake() {
 	select {
 	case s.poke <- struct{}{}:
 	default:
 	}
 }
 
-// publish replaces the standing.
-func (s *sharing) publish(next *standing) {
+// publish replaces the snapshot.
+func (s *membership) publish(next *snapshot) {
 	next.replaced = make(chan struct{})
 	s.lastView.Store(time.Now().UnixNano())
-	before := s.node.standing.Swap(next)
+	before := s.node.snapshot.Swap(next)
 	close(before.replaced)
 }
 
-// changedAt is when the standing was replaced last.
-func (s *sharing) changedAt() time.Time { return time.Unix(0, s.lastView.Load()) }
+// changedAt returns when the snapshot was last replaced.
+func (s *membership) changedAt() time.Time { return time.Unix(0, s.lastView.Load()) }
 
-// route keeps the view that calls are sent by, without a share of its own.
-func (s *sharing) route() {
+// route keeps the view current on a node that owns no partitions.
+func (s *membership) route() {
 	id := s.newID()
 	g := s.startGossip(id)
 	defer s.stopGossip(g)
@@ -206,9 +203,9 @@ func (s *sharing) route() {
 	defer t.Stop()
 	first := true
 	for s.ctx.Err() == nil {
-		s.look(id, first)
+		s.refreshView(id, first)
 		first = false
-		g.tell(s.node.standing.Load().view.Version, false)
+		g.announce(s.node.snapshot.Load().view.Version, false)
 		select {
 		case <-t.C:
 		case <-s.poke:
@@ -218,9 +215,8 @@ func (s *sharing) route() {
 	}
 }
 
-// look reads the view and acts on it if it is new. first replaces what a life
-// before left.
-func (s *sharing) look(id protocol.NodeID, first bool) {
+// refreshView reads the view, and publishes it if it is new or first is set.
+func (s *membership) refreshView(id protocol.NodeID, first bool) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.CallTimeout)
 	defer cancel()
 	v, err := s.cfg.Store.View(ctx)
@@ -230,7 +226,7 @@ func (s *sharing) look(id protocol.NodeID, first bool) {
 		}
 		return
 	}
-	if v.Version < 1 || !first && v.Version <= s.node.standing.Load().view.Version {
+	if v.Version < 1 || !first && v.Version <= s.node.snapshot.Load().view.Version {
 		return
 	}
 	if v.Fingerprint != s.fingerprint {
@@ -242,7 +238,7 @@ func (s *sharing) look(id protocol.NodeID, first bool) {
 		s.log.Error("failed to compute placement for the cluster view", slog.Int64("view", v.Version), slog.Any("error", err))
 		return
 	}
-	s.publish(&standing{view: v, place: place, self: id, id: id.String()})
+	s.publish(&snapshot{view: v, place: place, self: id, id: id.String()})
 	s.cfg.Changed()
 	s.ready(nil)
 }

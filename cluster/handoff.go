@@ -8,44 +8,43 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// handOver asks every grain that is not placed here any more to finish, release
-// and stop. It counts them until they are gone: until then the next owner has to
-// wait, one lease at most.
-func (n *Node) handOver() {
-	s := n.standing.Load()
+// handOff asks every grain that is now placed elsewhere to finish, release its ownership and stop. It counts them
+// until they have stopped; the next owner waits that long, at most one lease.
+func (n *Node) handOff() {
+	s := n.snapshot.Load()
 	began := false
 	n.registry.each(func(a *activation) {
-		if !s.local(a.hash, a.id.Tenant) && a.move(n.shared) {
+		if !s.local(a.hash, a.id.Tenant) && a.move(n.membership) {
 			began = true
 		}
 	})
 	if began {
-		n.shared.wg.Go(n.hurry)
+		n.membership.wg.Go(n.stopOverdue)
 	}
-	n.shared.wake()
+	n.membership.wake()
 }
 
 // move marks a grain as one that is to be handed over, once.
-func (a *activation) move(s *sharing) bool {
+func (a *activation) move(s *membership) bool {
 	a.mu.Lock()
 	if a.stopped || a.moving {
 		a.mu.Unlock()
 		return false
 	}
 	a.moving, a.movedAt = true, time.Since(a.node.epoch)
-	a.box.wished |= wishDrain
+	a.box.wished |= signalDrain
 	s.pending.Add(1)
 	a.schedule()
 	return true
 }
 
-// hurry stops the grains that have not finished in the drain time.
-func (n *Node) hurry() {
+// stopOverdue stops the grains that have exceeded the drain timeout.
+func (n *Node) stopOverdue() {
 	t := time.NewTimer(n.cfg.DrainTimeout)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-n.shared.ctx.Done():
+	case <-n.membership.ctx.Done():
 		return
 	}
 	due := time.Since(n.epoch) - n.cfg.DrainTimeout
@@ -60,8 +59,8 @@ func (n *Node) hurry() {
 	})
 }
 
-// stopGrains ends all grains at once: this life of the node may answer nothing
-// any more. What does not return is left behind; the fence keeps it harmless.
+// stopGrains stops all grains immediately, because this incarnation may no longer respond. A grain that does not
+// return is abandoned; its fence keeps it from committing.
 func (n *Node) stopGrains() {
 	if n.alive.Load() == 0 {
 		return

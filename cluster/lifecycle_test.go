@@ -297,7 +297,7 @@ func TestOwnMessagesDoNotStarveCalls(t *testing.T) {
 	}
 }
 
-// What was sent to a life that is over, by a timer or a late commit, must not
+// What was sent to an incarnation that is over, by a timer or a late commit, must not
 // reach the next one.
 func TestALateMessageDoesNotReachTheNextLife(t *testing.T) {
 	var logs logBuffer
@@ -332,7 +332,7 @@ func TestALateMessageDoesNotReachTheNextLife(t *testing.T) {
 }
 
 // While a grain waits for its children to stop it must not take calls any more;
-// the next life serves them.
+// the next incarnation serves them.
 func TestAStoppingGrainTakesNoCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold, gate := make(chan struct{}), make(chan struct{})

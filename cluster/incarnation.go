@@ -15,47 +15,46 @@ import (
 // tickEvery is the resolution of the membership's timers.
 const tickEvery = 25 * time.Millisecond
 
-// life is one life of the node as a member, from its first lease to the day it
-// leaves or is given up. All of it belongs to the goroutine that runs it, except
-// post.
-type life struct {
-	s       *sharing
+// incarnation is one membership of the node, from its first lease until it leaves or is evicted. Only the goroutine
+// that runs it may use it, except for post.
+type incarnation struct {
+	s       *membership
 	id      protocol.NodeID
 	m       protocol.Node
-	gossip  *gossiping
+	gossip  *gossipSession
 	tenures *protocol.Tenures
 
-	inputs chan protocol.Input
-	wishes chan relocation
-	ctx    context.Context // ends with this life
-	end    context.CancelFunc
+	inputs  chan protocol.Input
+	signals chan relocation
+	ctx     context.Context // ends with this incarnation
+	end     context.CancelFunc
 
 	over     bool
 	why      error
 	parting  bool
 	reported protocol.Pending
 	waits    []relocation
-	logged   time.Time // when a refused join was last told
+	logged   time.Time // when a refused join was last logged
 }
 
-// relocation is somebody who waits for a tenant to be placed.
+// relocation is a caller that waits for a tenant to be placed.
 type relocation struct {
 	protocol.Relocate
 	done chan error // one place
 }
 
-// errPosted says that a life was over before it took what was posted.
-var errPosted = errors.New("cluster: the node is not currently a member")
+// errNotMember means that the incarnation ended before it received a posted input.
+var errNotMember = errors.New("cluster: the node is not currently a member")
 
-// live runs one life and tells why it ended: nil after an orderly leave.
-func (s *sharing) live() error {
-	l, err := s.born()
+// runIncarnation runs one incarnation and returns why it ended, or nil after a graceful leave.
+func (s *membership) runIncarnation() error {
+	l, err := s.startIncarnation()
 	if err != nil {
 		s.ready(err)
 		return err
 	}
-	s.life.Store(l)
-	defer s.buried(l)
+	s.incarnation.Store(l)
+	defer s.endIncarnation(l)
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
 	drain := s.drain
@@ -66,30 +65,30 @@ func (s *sharing) live() error {
 			l.step(protocol.Tick{})
 		case in := <-l.inputs:
 			l.step(in)
-		case r := <-l.wishes:
+		case r := <-l.signals:
 			l.waits = append(l.waits, r)
 			l.step(r.Relocate)
 		case <-s.poke:
 			l.step(protocol.Newer{Version: s.newer.Load()})
 		case <-l.gossip.changed():
-			l.hints()
+			l.postGossipHints()
 		case <-drain:
 			drain = nil
 			l.step(protocol.StartDrain{})
 		case <-s.ctx.Done():
 			l.over, l.why = true, s.ctx.Err()
 		}
-		l.report()
+		l.reportHandoffs()
 	}
 	return l.why
 }
 
-func (s *sharing) newID() protocol.NodeID {
+func (s *membership) newID() protocol.NodeID {
 	return protocol.NodeID{Name: s.node.cfg.Name, Boot: uuid.NewString()[:13]}
 }
 
-// born makes a life that owns nothing yet.
-func (s *sharing) born() (*life, error) {
+// startIncarnation creates an incarnation that owns nothing yet.
+func (s *membership) startIncarnation() (*incarnation, error) {
 	id := s.newID()
 	if s.cfg.Boot != "" && s.evictions.Load() == 0 {
 		id.Boot = s.cfg.Boot
@@ -99,32 +98,32 @@ func (s *sharing) born() (*life, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	l := &life{s: s, id: id, m: m, inputs: make(chan protocol.Input, 64), wishes: make(chan relocation)}
+	l := &incarnation{s: s, id: id, m: m, inputs: make(chan protocol.Input, 64), signals: make(chan relocation)}
 	l.ctx, l.end = context.WithCancel(s.ctx)
 	l.gossip = s.startGossip(id)
 	s.log.Info("joining the cluster", slog.String("id", id.String()))
 	return l, nil
 }
 
-// buried ends what a life leaves: its grains can neither commit nor answer any
-// more, unless it left in order and has none.
-func (s *sharing) buried(l *life) {
-	s.life.Store(nil)
+// endIncarnation stops the remaining grains, which can no longer commit or respond. After a graceful leave there are
+// none.
+func (s *membership) endIncarnation(l *incarnation) {
+	s.incarnation.Store(nil)
 	s.lease.Store(&protocol.Lease{})
-	now := s.node.standing.Load()
-	if !now.lone {
-		s.publish(&standing{view: now.view, place: now.place, self: l.id, id: l.id.String()})
+	now := s.node.snapshot.Load()
+	if !now.singleNode {
+		s.publish(&snapshot{view: now.view, place: now.place, self: l.id, id: l.id.String()})
 	}
 	s.node.stopGrains()
 	l.end()
 	for _, w := range l.waits {
-		w.done <- errPosted
+		w.done <- errNotMember
 	}
 	s.stopGossip(l.gossip)
 }
 
-// post hands an input to the life from any goroutine.
-func (l *life) post(in protocol.Input) bool {
+// post sends an input to the incarnation from any goroutine.
+func (l *incarnation) post(in protocol.Input) bool {
 	select {
 	case l.inputs <- in:
 		return true
@@ -133,8 +132,8 @@ func (l *life) post(in protocol.Input) bool {
 	}
 }
 
-// step feeds the state machine and carries out what it wants.
-func (l *life) step(in protocol.Input) {
+// step feeds an input to the state machine and executes its outputs.
+func (l *incarnation) step(in protocol.Input) {
 	if l.over {
 		return
 	}
@@ -145,11 +144,11 @@ func (l *life) step(in protocol.Input) {
 		l.s.lease.Store(&lease)
 	}
 	for _, o := range out {
-		l.carryOut(o)
+		l.execute(o)
 	}
 }
 
-func (l *life) carryOut(o protocol.Output) {
+func (l *incarnation) execute(o protocol.Output) {
 	switch o := o.(type) {
 	case protocol.RenewLease:
 		l.renew(o)
@@ -164,11 +163,11 @@ func (l *life) carryOut(o protocol.Output) {
 		l.s.log.Warn("lease expired; reads are verified against the store until it is renewed")
 	case protocol.Leaving:
 		l.parting = true
-		l.place(l.s.node.standing.Load().place)
+		l.place(l.s.node.snapshot.Load().place)
 	case protocol.Ended:
 		l.over, l.why = true, o.Why
 	case protocol.JoinRefused:
-		l.refused(o.Why)
+		l.logJoinRefusal(o.Why)
 	case protocol.RelocateRefused:
 		l.settleRelocation(o.Relocate, o.Why)
 	}
@@ -176,7 +175,7 @@ func (l *life) carryOut(o protocol.Output) {
 
 // renew asks the store for a lease. An answer that comes too late is ignored by
 // the state machine.
-func (l *life) renew(o protocol.RenewLease) {
+func (l *incarnation) renew(o protocol.RenewLease) {
 	l.s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, l.s.cfg.Timing.CallTimeout)
 		defer cancel()
@@ -196,7 +195,7 @@ func (l *life) renew(o protocol.RenewLease) {
 	})
 }
 
-func (l *life) swap(o protocol.SwapView) {
+func (l *incarnation) swap(o protocol.SwapView) {
 	l.s.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(l.ctx, l.s.cfg.Timing.CallTimeout)
 		defer cancel()
@@ -208,13 +207,13 @@ func (l *life) swap(o protocol.SwapView) {
 			l.post(protocol.SwapFailed{Call: o.Call})
 			return
 		}
-		l.tellOthers(v)
+		l.notifyMembers(v)
 		l.post(protocol.Swapped{Call: o.Call, View: v})
 	})
 }
 
-// tellOthers makes the other members look at a view that this node committed.
-func (l *life) tellOthers(v protocol.View) {
+// notifyMembers makes the other members look at a view that this node committed.
+func (l *incarnation) notifyMembers(v protocol.View) {
 	for i := range v.Members {
 		m := v.Members[i]
 		if m.State.Active() && m.NodeID != l.id {
@@ -223,8 +222,8 @@ func (l *life) tellOthers(v protocol.View) {
 	}
 }
 
-// probe tries the way to each member and back.
-func (l *life) probe(peers []protocol.NodeID) {
+// probe checks connectivity to each member in both directions.
+func (l *incarnation) probe(peers []protocol.NodeID) {
 	view := l.m.View()
 	for _, p := range peers {
 		m, _ := view.Find(p)
@@ -235,8 +234,8 @@ func (l *life) probe(peers []protocol.NodeID) {
 	}
 }
 
-// refused tells why the node may not join, once in a while.
-func (l *life) refused(why error) {
+// logJoinRefusal logs why the node may not join, at a limited rate.
+func (l *incarnation) logJoinRefusal(why error) {
 	if errors.Is(why, protocol.ErrFingerprint) {
 		l.s.ready(fmt.Errorf("cluster: %w", why))
 	}
@@ -246,8 +245,8 @@ func (l *life) refused(why error) {
 	}
 }
 
-// viewChanged places everything again.
-func (l *life) viewChanged(v protocol.View) {
+// viewChanged recomputes the placement.
+func (l *incarnation) viewChanged(v protocol.View) {
 	place, err := protocol.NewPlacement(v, l.s.tables)
 	if err != nil {
 		// The store holds a view that no node can compute: serve nothing by it.
@@ -255,9 +254,9 @@ func (l *life) viewChanged(v protocol.View) {
 		place = &protocol.Placement{}
 	}
 	l.tenures = l.tenures.Follow(v, place)
-	before := l.s.node.standing.Load().view
+	before := l.s.node.snapshot.Load().view
 	l.place(place)
-	l.s.forgetGone(before, v)
+	l.s.disconnectDeparted(before, v)
 	l.s.log.Info("cluster view changed", slog.Int64("view", v.Version), slog.Int("round", v.Round), slog.String("members", describe(v)))
 	for _, w := range l.waits {
 		l.relocated(v, w)
@@ -268,19 +267,19 @@ func (l *life) viewChanged(v protocol.View) {
 	l.s.cfg.Changed()
 }
 
-// place publishes where the node stands now, and has grains handed over that are
-// not its own any more. Intake and leased reads of these end with the publishing.
-func (l *life) place(p *protocol.Placement) {
-	l.s.publish(&standing{view: l.m.View(), place: p, tenures: l.tenures, self: l.id, id: l.id.String(),
+// place publishes a new snapshot, and hands off the grains that are now placed elsewhere. Publishing stops their
+// intake and their leased reads.
+func (l *incarnation) place(p *protocol.Placement) {
+	l.s.publish(&snapshot{view: l.m.View(), place: p, tenures: l.tenures, self: l.id, id: l.id.String(),
 		serving: l.m.Phase() == protocol.Inside})
-	l.s.node.handOver()
-	l.gossip.tell(l.m.View().Version, l.parting)
+	l.s.node.handOff()
+	l.gossip.announce(l.m.View().Version, l.parting)
 }
 
-// report tells the state machine how many grains wait to be handed over.
-func (l *life) report() {
-	v := l.s.node.standing.Load()
-	if l.over || v.lone || l.m.Phase() == protocol.Outside {
+// reportHandoffs tells the state machine how many grains wait to be handed over.
+func (l *incarnation) reportHandoffs() {
+	v := l.s.node.snapshot.Load()
+	if l.over || v.singleNode || l.m.Phase() == protocol.Outside {
 		return
 	}
 	now := protocol.Pending{View: v.view.Version, Grains: int(l.s.pending.Load()), All: l.parting}

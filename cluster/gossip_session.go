@@ -11,18 +11,18 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// gossipLeave bounds how long a node takes to say goodbye.
-const gossipLeave = 2 * time.Second
+// gossipLeaveTimeout is the timeout of the gossip leave message.
+const gossipLeaveTimeout = 2 * time.Second
 
-// gossiping is gossip under one id of the node. Without it (its port is taken
-// for a moment, say) the node works: it only hears later of what happens.
-type gossiping struct {
-	s *sharing
+// gossipSession is the gossip of one incarnation. If gossip cannot start, for example because its port is taken, the
+// node still works but learns of changes later.
+type gossipSession struct {
+	s *membership
 	g *gossip.Gossip // nil: none
 }
 
-func (s *sharing) startGossip(id protocol.NodeID) *gossiping {
-	out := &gossiping{s: s}
+func (s *membership) startGossip(id protocol.NodeID) *gossipSession {
+	out := &gossipSession{s: s}
 	defer s.gossip.Store(out)
 	c := s.cfg.Gossip
 	if c.Bind == "" {
@@ -34,7 +34,7 @@ func (s *sharing) startGossip(id protocol.NodeID) *gossiping {
 	}
 	for try := 1; ; try++ {
 		g, err := gossip.Start(s.ctx, gossip.Config{ID: id.String(), Bind: c.Bind, Advertise: c.Advertise, Join: c.Join, Keys: keys, KeysNow: c.Keys, Cluster: c.Cluster,
-			Meta: s.meta(s.node.standing.Load().view.Version, false), Logger: s.log})
+			Meta: s.meta(s.node.snapshot.Load().view.Version, false), Logger: s.log})
 		if err == nil {
 			out.g = g
 			return out
@@ -53,11 +53,11 @@ func (s *sharing) startGossip(id protocol.NodeID) *gossiping {
 	}
 }
 
-func (s *sharing) stopGossip(g *gossiping) {
+func (s *membership) stopGossip(g *gossipSession) {
 	if g.g == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), gossipLeave)
+	ctx, cancel := context.WithTimeout(context.Background(), gossipLeaveTimeout)
 	defer cancel()
 	if !s.abandoned.Load() {
 		if err := g.g.Leave(ctx); err != nil {
@@ -69,30 +69,30 @@ func (s *sharing) stopGossip(g *gossiping) {
 	}
 }
 
-// changed is poked when gossip has news; nil without gossip.
-func (g *gossiping) changed() <-chan struct{} {
+// changed is signaled when gossip has news. It is nil without gossip.
+func (g *gossipSession) changed() <-chan struct{} {
 	if g.g == nil {
 		return nil
 	}
 	return g.g.Changed()
 }
 
-// tell spreads what this node wants others to know of it.
-func (g *gossiping) tell(view int64, draining bool) {
+// announce publishes this node's metadata.
+func (g *gossipSession) announce(view int64, draining bool) {
 	if g.g != nil {
 		g.g.SetMeta(g.s.meta(view, draining))
 	}
 }
 
 // members gives what gossip knows; nil without gossip.
-func (g *gossiping) members() []gossip.Member {
+func (g *gossipSession) members() []gossip.Member {
 	if g == nil || g.g == nil {
 		return nil
 	}
 	return g.g.Members()
 }
 
-func (s *sharing) meta(view int64, draining bool) gossip.Meta {
+func (s *membership) meta(view int64, draining bool) gossip.Meta {
 	var roles []string
 	if s.cfg.API != "" {
 		roles = append(roles, "gateway")
@@ -101,15 +101,15 @@ func (s *sharing) meta(view int64, draining bool) gossip.Meta {
 		roles = append(roles, "host")
 	}
 	return gossip.Meta{Actors: s.addr, API: s.cfg.API, Roles: roles, Zone: s.cfg.Zone, Version: s.cfg.Version, Format: s.cfg.Format,
-		Draining: draining, Healthy: s.vitals.healthy(), Load: s.load(), View: view}
+		Draining: draining, Healthy: s.stats.healthy(), Load: s.load(), View: view}
 }
 
-// hints passes on what gossip says: who may be gone, and who acts on a later view.
-func (l *life) hints() {
+// postGossipHints tells the state machine which members may have failed, and whether any has a later view.
+func (l *incarnation) postGossipHints() {
 	view := l.m.View()
 	for _, m := range l.gossip.members() {
 		if m.Meta.View > view.Version {
-			l.s.heard(m.Meta.View)
+			l.s.observeVersion(m.Meta.View)
 		}
 		id, err := protocol.ParseNodeID(m.ID)
 		if err != nil || id == l.id {
