@@ -18,13 +18,13 @@ const maxRulePageBytes = 1 << 20
 func (g *kbGrain) ruleProto(rule *kb.AccessRule) *granaryv1.AccessRule {
 	out := wire.AccessRuleProto(rule)
 	if out != nil {
-		out.DocumentCount = int64(g.kb.CountWithRule(rule.ID))
+		out.DocumentCount = int64(g.kb.Access.CountWithRule(rule.ID))
 	}
 	return out
 }
 
 func (g *kbGrain) ruleReply(id string) *nodev1.KnowledgeBaseReply {
-	rule, err := g.kb.AccessRule(id)
+	rule, err := g.kb.Access.Rule(id)
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -40,12 +40,12 @@ func (g *kbGrain) decideSetAccessRule(m *nodev1.KnowledgeBaseCall) (decision, er
 	if err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.SetAccessRule(rule)
+	events, err := g.kb.Access.SetRule(rule)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return g.ruleReply(rule.ID) }}, err
 }
 
 func (g *kbGrain) decideDeleteAccessRule(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	events, err := g.kb.DeleteAccessRule(m.GetDeleteAccessRule().GetId())
+	events, err := g.kb.Access.DeleteRule(m.GetDeleteAccessRule().GetId())
 	return decision{events: events, reply: wire.DoneReply}, err
 }
 
@@ -60,7 +60,7 @@ func (g *kbGrain) listAccessRules(m *nodev1.KnowledgeBaseCall) *nodev1.Knowledge
 		return wire.ErrorReply(wire.PageTokenError())
 	}
 	out, size, bytes := &granaryv1.ListAccessRulesResponse{}, wire.PageSize(r.GetPageSize(), 1000), 0
-	for _, rule := range g.kb.NamedRules(after) {
+	for _, rule := range g.kb.Access.NamedRules(after) {
 		if len(out.GetRules()) == size || bytes > maxRulePageBytes {
 			out.NextPageToken = wire.FormatNameToken(after)
 			break
@@ -77,7 +77,7 @@ func (g *kbGrain) explainAccess(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, wire.ErrorReply(err))
 		return
 	}
-	reader, policy := wire.ReaderOf(m.GetHeader().GetAsUser()), g.kb.Policy()
+	reader, policy := wire.ReaderOf(m.GetHeader().GetAsUser()), g.kb.Access.Policy()
 	rule := policy.Resolve(d.Access())
 	out := &granaryv1.ExplainAccessResponse{Visible: policy.Allows(reader, d.Access()), Rule: g.ruleProto(rule), Principals: reader.Principals}
 	if rule != nil {

@@ -93,7 +93,7 @@ func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
 	g.asCaller(m, func() {
 		out = g.countContent()
-		if out.Ratings = g.kb.Ratings(); !g.kb.IsRestricted() {
+		if out.Ratings = g.kb.Evaluation.Ratings(); !g.kb.Access.IsRestricted() {
 			g.work.index.ReportHealth(out.GetIndex())
 		}
 	})
@@ -109,7 +109,7 @@ func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
 	var states [kb.StateDeleting + 1]granaryv1.StateCount
 	model := g.cfg.Models.Of(g.kb)
 	health := &granaryv1.IndexHealth{Model: model.Name()}
-	for d := range g.kb.Visible {
+	for d := range g.kb.Access.Visible {
 		s := &states[d.State]
 		s.Documents++
 		s.SourceBytes += d.Source.Size

@@ -3,7 +3,6 @@ package kbgrain
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -36,11 +35,11 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		list(g, c, m)
 		return
 	}
-	docs, tasks := slices.Collect(g.kb.All), &g.ensureWork().tasks
+	docs, tasks := g.kb.Documents.View(), &g.ensureWork().tasks
 	stop := context.AfterFunc(tasks.ctx, func() { c.Reply(nil, grain.MovedError()) })
 	tasks.run(func(ctx context.Context) error {
-		evaluated = make(map[*kb.Document]bool, len(docs))
-		for _, d := range docs {
+		evaluated = make(map[*kb.Document]bool, docs.Len())
+		for d := range docs.All {
 			if err := cmp.Or(ctx.Err(), c.Context().Err()); err != nil {
 				return err
 			}

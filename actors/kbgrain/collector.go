@@ -216,7 +216,7 @@ func (c *collector) unreferenced(blobs []string) []string {
 		return nil
 	}
 	keep := make(map[string]bool)
-	for d := range c.kb.All {
+	for d := range c.kb.Documents.All {
 		for _, b := range sourcesOf(d) {
 			keep[b] = true
 		}
@@ -245,7 +245,7 @@ func (c *collector) referencedAttempts() (attempts map[string]bool, deleting []*
 	for _, a := range c.rebuilder.uncommittedAttempts() {
 		attempts[a] = true
 	}
-	for d := range c.kb.All {
+	for d := range c.kb.Documents.All {
 		if d.State == kb.StateDeleting {
 			deleting = append(deleting, d)
 			for _, a := range d.Deletion().Garbage.Attempts {

@@ -26,20 +26,20 @@ func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Site, []kb.Ev
 	if err != nil {
 		return nil, nil, err
 	}
-	events, err := g.kb.CreateConnector(*s)
+	events, err := g.kb.Connectors.Create(*s)
 	return s, events, err
 }
 
 func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Site, []kb.Event, error) {
 	r := m.GetUpdateConnector()
-	s, err := g.kb.FindConnector(wire.ResourceID(r.GetConnector().GetName()))
+	s, err := g.kb.Connectors.Find(wire.ResourceID(r.GetConnector().GetName()))
 	if err == nil {
 		s, err = g.cfg.Sites.Apply(s, r.GetConnector(), r.GetUpdateMask().GetPaths())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	events, err := g.kb.UpdateConnector(*s)
+	events, err := g.kb.Connectors.Update(*s)
 	return s, events, err
 }
 
@@ -50,10 +50,10 @@ func checkedChange(change connectorChange) handler {
 		if err != nil {
 			return decision{}, err
 		}
-		if old := g.kb.Site(s.ID); old != nil && !old.SameSource(s) {
+		if old := g.kb.Connectors.Get(s.ID); old != nil && !old.SameSource(s) {
 			g.work.sites.stop(s.ID) // it starts again with the new settings
 		}
-		return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return connectorReply(g, g.kb.Site(s.ID)) }}, nil
+		return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return connectorReply(g, g.kb.Connectors.Get(s.ID)) }}, nil
 	}
 	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
@@ -98,7 +98,7 @@ func connectorToTry(g *kbGrain, in *granaryv1.Connector) (*kb.Site, error) {
 	if in.GetName() == "" {
 		return g.cfg.Sites.Apply(sourcesync.Blank("", in.GetType()), in, sourcesync.AllFields())
 	}
-	stored, err := g.kb.FindConnector(wire.ResourceID(in.GetName()))
+	stored, err := g.kb.Connectors.Find(wire.ResourceID(in.GetName()))
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func connectorToTry(g *kbGrain, in *granaryv1.Connector) (*kb.Site, error) {
 	}
 	s, err := g.cfg.Sites.Apply(stored, in, mask)
 	if err == nil {
-		_, err = g.kb.UpdateConnector(*s) // refuses to send a website's secrets to another address
+		_, err = g.kb.Connectors.Update(*s) // refuses to send a website's secrets to another address
 	}
 	return s, err
 }
@@ -166,9 +166,9 @@ func decideDeleteConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 func decideRunConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRunConnector()
 	id := wire.ResourceID(r.GetName())
-	events, err := g.kb.BeginConnectorRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, r.GetIncremental(), g.cfg.Now())
+	events, err := g.kb.Connectors.BeginRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, r.GetIncremental(), g.cfg.Now())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ConnectorRun{ConnectorRun: connectorRunProto(g, id, g.kb.Site(id).Last())}}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ConnectorRun{ConnectorRun: connectorRunProto(g, id, g.kb.Connectors.Get(id).Last())}}
 	}}, err
 }
 
@@ -192,7 +192,7 @@ func decideSyncItem(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 }
 
 func getConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	s, err := g.kb.FindConnector(wire.ResourceID(m.GetGetConnector().GetName()))
+	s, err := g.kb.Connectors.Find(wire.ResourceID(m.GetGetConnector().GetName()))
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -201,14 +201,14 @@ func getConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBase
 
 func listConnectors(g *kbGrain, _ *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	out := &granaryv1.ListConnectorsResponse{}
-	for _, s := range g.kb.Sites() {
+	for _, s := range g.kb.Connectors.All() {
 		out.Connectors = append(out.Connectors, connectorReply(g, s).GetConnector())
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Connectors{Connectors: out}}
 }
 
 func listConnectorRuns(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	s, err := g.kb.FindConnector(wire.ResourceID(m.GetListConnectorRuns().GetParent()))
+	s, err := g.kb.Connectors.Find(wire.ResourceID(m.GetListConnectorRuns().GetParent()))
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -228,7 +228,7 @@ func connectorReply(g *kbGrain, s *kb.Site) *nodev1.KnowledgeBaseReply {
 	if s.Every > 0 {
 		out.Interval = durationpb.New(s.Every)
 	}
-	if g.kb.IsRestricted() { // they may name hidden folders
+	if g.kb.Access.IsRestricted() { // they may name hidden folders
 		out.Settings, out.Include, out.Exclude = nil, nil, nil
 	}
 	for state, n := range g.kb.SiteCounts(s.ID) {
@@ -242,7 +242,7 @@ func connectorRunProto(g *kbGrain, id string, r *kb.SiteRun) *granaryv1.Connecto
 	if r == nil {
 		return nil
 	}
-	if g.kb.IsRestricted() { // the counts and failures cover all items
+	if g.kb.Access.IsRestricted() { // the counts and failures cover all items
 		return &granaryv1.ConnectorRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By}
 	}
 	out := &granaryv1.ConnectorRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By,

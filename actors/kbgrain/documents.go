@@ -46,7 +46,7 @@ func (g *kbGrain) documentProto(d *kb.Document) *granaryv1.Document {
 			out.EmbeddedChunkCount = int32(p.fraction * float64(d.Chunked))
 		}
 	}
-	out.ExpireTime = wire.Timestamp(g.kb.Retention().ExpiryOf(d))
+	out.ExpireTime = wire.Timestamp(g.kb.Documents.Retention().ExpiryOf(d))
 	switch {
 	case d.State == kb.StateQueued && g.cfg.Full():
 		out.WaitReason = kb.ReasonStoreFull

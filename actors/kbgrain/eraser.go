@@ -175,7 +175,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 		e.collector.whenClean(retry)
 		return
 	}
-	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.UsesVectorStore(), e.activatedAt
+	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Generations.UsesVectorStore(), e.activatedAt
 	var garbage kb.Garbage
 	var ids []string
 	for _, d := range e.stillDeleting(batch) {
@@ -255,7 +255,7 @@ func (e *eraser) erasePoints(ctx context.Context, scope journal.Scope, activated
 func (e *eraser) signReceipt(target, document string, erasure *kb.Erasure) (journal.Receipt, error) {
 	r := kb.Receipt{Target: target, UID: e.kb.UID(), Tenant: e.ID().Tenant, RequestedBy: erasure.By, RequestTime: erasure.At.UTC(),
 		CompleteTime: e.cfg.Now(), Reason: kb.ErasedByRequest, Node: e.cfg.Node}
-	r.Restricted = e.kb.Document(document).Access() != nil || document == "" && e.kb.UsesAccessRules()
+	r.Restricted = e.kb.Document(document).Access() != nil || document == "" && e.kb.Access.InUse()
 	if erasure.Expired {
 		r.Reason, r.RequestedBy = kb.ErasedExpired, grain.System.Principal
 	}

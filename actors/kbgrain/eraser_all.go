@@ -14,7 +14,7 @@ import (
 // dropIndex frees the index of a deleted knowledge base, and counts its chunks for the receipt.
 func (e *eraser) dropIndex() {
 	if e.index.Loaded() {
-		e.droppedChunks = e.kb.Chunks()
+		e.droppedChunks = e.kb.Documents.Chunks()
 	}
 	e.index.Drop()
 }
@@ -34,7 +34,7 @@ func (e *eraser) eraseAll() {
 
 func (e *eraser) countAll() {
 	scope, uid := e.scope(), e.kb.UID()
-	ev := &kb.Erasing{Counts: kb.ErasureCounts{KnowledgeBases: 1, Documents: int64(e.kb.Len()), CachedChunks: e.droppedChunks}}
+	ev := &kb.Erasing{Counts: kb.ErasureCounts{KnowledgeBases: 1, Documents: int64(e.kb.Documents.Len()), CachedChunks: e.droppedChunks}}
 	e.tasks.run(func(ctx context.Context) error {
 		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchScope(scope)); err != nil {
 			return err
@@ -83,7 +83,7 @@ func (e *eraser) removeAll() {
 // newRemoval returns a task that removes everything except the journal.
 func (e *eraser) newRemoval() func(context.Context) error {
 	scope, fence, statement := e.scope(), e.Fence(), e.quota.finalStatement()
-	external, activatedAt, searches := e.kb.UsesVectorStore(), e.activatedAt, e.searchLog.detach()
+	external, activatedAt, searches := e.kb.Generations.UsesVectorStore(), e.activatedAt, e.searchLog.detach()
 	return func(ctx context.Context) error {
 		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchScope(scope)); err != nil {
 			return err

@@ -21,9 +21,9 @@ func (g *kbGrain) expire() {
 	if g.deleteIfIdle(now) {
 		return
 	}
-	g.record(g.kb.ExpireVersions(now), nil)
+	g.record(g.kb.Versions.Expire(now), nil)
 	for {
-		events := g.kb.Expire(now, expireBatch)
+		events := g.kb.Documents.Expire(now, expireBatch)
 		if len(events) == 0 || g.Err() != nil {
 			return
 		}

@@ -47,9 +47,9 @@ func (e *exports) has(id string) bool { return e.open[id] != nil }
 // begin starts an export and returns its id.
 func (e *exports) begin() string {
 	id, now := uuid.NewString(), e.cfg.Now()
-	x := &export{pinned: make(map[string]string), policy: e.kb.Policy()}
-	for d := range e.kb.Visible {
-		if d.State != kb.StateDeleting && !e.kb.Expired(d, now) {
+	x := &export{pinned: make(map[string]string), policy: e.kb.Access.Policy()}
+	for d := range e.kb.Access.Visible {
+		if d.State != kb.StateDeleting && !e.kb.Documents.Expired(d, now) {
 			x.docs = append(x.docs, d)
 			x.pinned[d.Source.Blob] = d.ID
 		}
@@ -68,7 +68,7 @@ func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, l
 	x.timer.Reset(exportTimeout)
 	from, _ := slices.BinarySearchFunc(x.docs, after+1, func(d *kb.Document, seq int64) int { return cmp.Compare(d.CreatedSeq, seq) })
 	for bytes := 0; from < len(x.docs) && len(docs) < size && bytes <= maxRulePageBytes; from++ {
-		if d := x.docs[from]; !e.kb.Hides(d) && !e.kb.Hides(e.kb.Document(d.ID)) { // its rule may have changed since
+		if d := x.docs[from]; !e.kb.Access.Hides(d) && !e.kb.Access.Hides(e.kb.Document(d.ID)) { // its rule may have changed since
 			docs, bytes = append(docs, d), bytes+e.ruleOf(id, d).Size()
 		}
 	}

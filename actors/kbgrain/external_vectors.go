@@ -23,8 +23,8 @@ const embeddedVectors = "embedded"
 // externalModels returns the models whose vectors some generation keeps in the external store.
 func (b *base) externalModels() []string {
 	var names []string
-	serving := b.kb.Serving()
-	for _, gen := range []*kb.Generation{&serving, b.kb.Building(), b.kb.FormerGeneration()} {
+	serving := b.kb.Generations.Serving()
+	for _, gen := range []*kb.Generation{&serving, b.kb.Generations.Building(), b.kb.Generations.Former()} {
 		if gen != nil && gen.Vectors != "" {
 			names = append(names, gen.Model)
 			// A node that lacks the model uses its default instead.
@@ -39,7 +39,7 @@ func (b *base) externalModels() []string {
 // referencedPoints returns the attempts whose vectors the external store must keep. Previous versions are not among them.
 func (c *collector) referencedPoints() map[string]bool {
 	needed, _ := c.referencedAttempts()
-	for d := range c.kb.All {
+	for d := range c.kb.Documents.All {
 		for _, previous := range kb.GarbageBetween(d, d.WithoutHistory()).Attempts {
 			delete(needed, previous)
 		}
@@ -87,8 +87,8 @@ const (
 // check compares the external vector store with the journal.
 func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetCheck()
-	out := &granaryv1.CheckKnowledgeBaseResponse{Vectors: cmp.Or(g.kb.Serving().Vectors, embeddedVectors)}
-	if !g.kb.UsesVectorStore() {
+	out := &granaryv1.CheckKnowledgeBaseResponse{Vectors: cmp.Or(g.kb.Generations.Serving().Vectors, embeddedVectors)}
+	if !g.kb.Generations.UsesVectorStore() {
 		g.reply(c, checkedReply(out))
 		return
 	}

@@ -109,5 +109,5 @@ func (g *kbGrain) decideDropFile(m *nodev1.KnowledgeBaseCall) (decision, error) 
 		w.deletedFiles = make(map[string]bool)
 	}
 	w.deletedFiles[r.GetFile()] = true
-	return decision{events: g.kb.DropFile(r.GetFile(), r.GetPrincipal(), r.GetExpired()), reply: wire.DoneReply}, nil
+	return decision{events: g.kb.Documents.DropFile(r.GetFile(), r.GetPrincipal(), r.GetExpired()), reply: wire.DoneReply}, nil
 }

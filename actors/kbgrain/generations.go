@@ -52,7 +52,7 @@ func (r *rebuilder) targetModel(own settings.Config) string {
 
 // modelOf returns the model that a generation is built with.
 func (r *rebuilder) modelOf(gen kb.Generation) *models.Model {
-	if gen.ID == r.kb.Serving().ID {
+	if gen.ID == r.kb.Generations.Serving().ID {
 		return r.cfg.Models.Of(r.kb)
 	}
 	return r.cfg.Models.Named(gen.Model)
@@ -64,11 +64,11 @@ func (g *kbGrain) mayNeedBuilds() bool {
 	if g.work != nil {
 		tenantDefault = g.work.settings.defaultModel()
 	}
-	if g.kb.Building() != nil || len(g.kb.UnusedModels()) > 0 || g.chooseModel(g.kb.Config(), tenantDefault) != g.recordedModel() {
+	if g.kb.Generations.Building() != nil || len(g.kb.Generations.UnusedModels()) > 0 || g.chooseModel(g.kb.Config(), tenantDefault) != g.recordedModel() {
 		return true
 	}
-	model, vectors := g.servingModel(), g.kb.Serving().Vectors
-	for d := range g.kb.All {
+	model, vectors := g.servingModel(), g.kb.Generations.Serving().Vectors
+	for d := range g.kb.Documents.All {
 		if d.HasStaleVectors(model, vectors) {
 			return true
 		}
@@ -79,14 +79,14 @@ func (g *kbGrain) mayNeedBuilds() bool {
 // endRollbackWindow ends the previous generation once its time is up.
 func (g *kbGrain) endRollbackWindow() {
 	if g.CanDecide() {
-		g.record(g.kb.EndFormer(g.cfg.Now()), nil)
+		g.record(g.kb.Generations.EndFormer(g.cfg.Now()), nil)
 	}
 }
 
 // migrateModel begins a generation automatically if the knowledge base should have another model.
 func (r *rebuilder) migrateModel() {
-	current, want, next := r.recordedModel(), r.targetModel(r.kb.Config()), r.kb.Building()
-	if next != nil && r.cfg.Models.Keeps(next.Model) || next == nil && (want == current || want == r.kb.Declined()) || r.collecting == want {
+	current, want, next := r.recordedModel(), r.targetModel(r.kb.Config()), r.kb.Generations.Building()
+	if next != nil && r.cfg.Models.Keeps(next.Model) || next == nil && (want == current || want == r.kb.Generations.Declined()) || r.collecting == want {
 		return
 	}
 	if !r.cfg.Upgraded() {
@@ -97,32 +97,32 @@ func (r *rebuilder) migrateModel() {
 	var err error
 	switch {
 	case next != nil && want == current: // the server no longer offers the model that was being built
-		events, err = r.kb.CancelBuild(false)
+		events, err = r.kb.Generations.CancelBuild(false)
 	case r.cfg.Models.Keeps(current):
-		events, err = r.kb.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, current)
+		events, err = r.kb.Generations.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, current)
 	default:
 		// Queries cannot be embedded with the old model any more. So switch now: each document is found by
 		// keyword search until it has vectors of the new model.
-		events, err = r.kb.Replace(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, current, r.cfg.Now().Add(rollbackWindow))
+		events, err = r.kb.Generations.Replace(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, current, r.cfg.Now().Add(rollbackWindow))
 	}
 	if err != nil {
 		return
 	}
-	r.Log().Info("the embedding model has changed; reindexing the documents", "documents", r.kb.Len())
+	r.Log().Info("the embedding model has changed; reindexing the documents", "documents", r.kb.Documents.Len())
 	r.host.record(events, nil)
 }
 
 // promoteIfComplete promotes the next generation once it has all documents, unless it is held or paused.
 func (r *rebuilder) promoteIfComplete() {
-	next := r.kb.Building()
+	next := r.kb.Generations.Building()
 	if next == nil || next.Hold || next.Paused || !r.isComplete() || r.index.Preparing() {
 		return
 	}
 	r.index.Prepare(*next, func(err error) {
-		if b := r.kb.Building(); err != nil || !r.CanDecide() || b == nil || b.ID != next.ID || b.Hold || b.Paused {
+		if b := r.kb.Generations.Building(); err != nil || !r.CanDecide() || b == nil || b.ID != next.ID || b.Hold || b.Paused {
 			return
 		}
-		if events, err := r.kb.Promote(r.cfg.Now().Add(rollbackWindow), false); err == nil {
+		if events, err := r.kb.Generations.Promote(r.cfg.Now().Add(rollbackWindow), false); err == nil {
 			r.host.record(events, nil)
 		}
 	})
@@ -148,11 +148,11 @@ func (r *rebuilder) prepareSwitch(m *nodev1.KnowledgeBaseCall, done func(error))
 	var gen *kb.Generation
 	switch {
 	case m.GetPromoteRebuild() != nil:
-		if built, all := r.kb.Built(); built == all {
-			gen = r.kb.Building()
+		if built, all := r.kb.Generations.Built(); built == all {
+			gen = r.kb.Generations.Building()
 		}
 	case m.GetRollBack() != nil:
-		gen = r.kb.FormerGeneration()
+		gen = r.kb.Generations.Former()
 	}
 	if gen == nil || !r.cfg.Models.Offers(gen.Model) || r.kb.Phase() != kb.PhaseActive {
 		done(nil)
@@ -163,12 +163,12 @@ func (r *rebuilder) prepareSwitch(m *nodev1.KnowledgeBaseCall, done func(error))
 
 // collectUnusedVectors deletes the vectors of models that no generation uses any more.
 func (r *rebuilder) collectUnusedVectors() {
-	unused := r.kb.UnusedModels()
+	unused := r.kb.Generations.UnusedModels()
 	if len(unused) == 0 || r.collecting != "" || !r.AllCommitted() {
 		return
 	}
 	model, scope, fence := unused[0], r.scope(), r.Fence()
-	if model == r.cfg.Models.Of(r.kb).InterimName() && r.kb.Pending()+r.interimCount() > 0 {
+	if model == r.cfg.Models.Of(r.kb).InterimName() && r.kb.Documents.Pending()+r.interimCount() > 0 {
 		return // new documents still use these vectors
 	}
 	r.collecting = model
@@ -196,14 +196,14 @@ func (r *rebuilder) decideConfigChange(c settings.Config) ([]kb.Event, error) {
 	if err := r.settings.checkConfig(check, settings.Config{}); err != nil {
 		return nil, err
 	}
-	want, next := r.targetModel(c), r.kb.Building()
+	want, next := r.targetModel(c), r.kb.Generations.Building()
 	switch {
 	case want == r.targetModel(old) && (m == nil || old.Embedding.Model != nil && *old.Embedding.Model == *m), next != nil && next.Model == want:
 		return nil, nil // the model is unchanged, or is being built already
 	case want != r.recordedModel():
-		return r.kb.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Serving().Vectors}, r.recordedModel())
+		return r.kb.Generations.Rebuild(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, r.recordedModel())
 	case next != nil:
-		return r.kb.CancelBuild(true)
+		return r.kb.Generations.CancelBuild(true)
 	}
 	return nil, nil
 }
@@ -244,10 +244,10 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 		next.Chunking = &settings.ChunkingConfig{TargetWords: &e.TargetWords, MaxWords: &e.MaxWords, OverlapSentences: &e.OverlapSentences}
 	}
 	var more []kb.Event
-	if next.Chunking != nil || want != r.recordedModel() || store != r.kb.Serving().Vectors {
-		more, err = r.kb.Rebuild(next, r.recordedModel())
-	} else if r.kb.Building() != nil { // the serving generation already matches the request
-		more, err = r.kb.CancelBuild(true)
+	if next.Chunking != nil || want != r.recordedModel() || store != r.kb.Generations.Serving().Vectors {
+		more, err = r.kb.Generations.Rebuild(next, r.recordedModel())
+	} else if r.kb.Generations.Building() != nil { // the serving generation already matches the request
+		more, err = r.kb.Generations.CancelBuild(true)
 	}
 	return append(events, more...), err
 }
@@ -256,7 +256,7 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
 	switch requested {
 	case "":
-		return r.kb.Serving().Vectors, nil
+		return r.kb.Generations.Serving().Vectors, nil
 	case embeddedVectors:
 		return "", nil
 	}
@@ -292,20 +292,20 @@ func (r *rebuilder) searchNotice(access *retrieval.Access) string {
 
 // generationsProto returns the generations as clients see them, the serving one first.
 func (r *rebuilder) generationsProto() []*granaryv1.Generation {
-	built, all := r.kb.Built()
+	built, all := r.kb.Generations.Built()
 	keywordOnly, interim := r.keywordOnlyCount(), r.interimCount()
-	serving := r.kb.Serving()
+	serving := r.kb.Generations.Serving()
 	serving.Model = r.servingModel()
 	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-keywordOnly-interim, all)}
 	if out[0].InterimCount = int64(interim); interim > 0 {
 		out[0].WaitReason = r.waitReason(serving)
 	}
-	if next := r.kb.Building(); next != nil {
+	if next := r.kb.Generations.Building(); next != nil {
 		p := generationProto(r.ID().ID, next, buildState(next, built == all), built, all)
 		p.WaitReason = r.waitReason(*next)
 		out = append(out, p)
 	}
-	if previous := r.kb.FormerGeneration(); previous != nil {
+	if previous := r.kb.Generations.Former(); previous != nil {
 		out = append(out, generationProto(r.ID().ID, previous, granaryv1.GenerationState_GENERATION_STATE_FORMER, 0, 0))
 	}
 	return out
@@ -341,24 +341,24 @@ func (g *kbGrain) decideRebuild(m *nodev1.KnowledgeBaseCall) (decision, error) {
 
 func (g *kbGrain) decideControlRebuild(m *nodev1.KnowledgeBaseCall) (d decision, err error) {
 	if action := m.GetControlRebuild().GetAction(); action == granaryv1.RebuildAction_REBUILD_ACTION_CANCEL {
-		d.events, err = g.kb.CancelBuild(true)
+		d.events, err = g.kb.Generations.CancelBuild(true)
 	} else {
-		d.events, err = g.kb.PauseBuild(action == granaryv1.RebuildAction_REBUILD_ACTION_PAUSE)
+		d.events, err = g.kb.Generations.PauseBuild(action == granaryv1.RebuildAction_REBUILD_ACTION_PAUSE)
 	}
 	d.reply = g.knowledgeBaseReply
 	return d, err
 }
 
 func (g *kbGrain) decidePromoteRebuild(*nodev1.KnowledgeBaseCall) (decision, error) {
-	events, err := g.kb.Promote(g.cfg.Now().Add(rollbackWindow), false)
+	events, err := g.kb.Generations.Promote(g.cfg.Now().Add(rollbackWindow), false)
 	return decision{events: events, reply: g.knowledgeBaseReply}, err
 }
 
 func (g *kbGrain) decideRollBack(*nodev1.KnowledgeBaseCall) (decision, error) {
-	if gen := g.kb.FormerGeneration(); gen != nil && gen.Model != "" && !g.cfg.Models.Offers(gen.Model) {
+	if gen := g.kb.Generations.Former(); gen != nil && gen.Model != "" && !g.cfg.Models.Offers(gen.Model) {
 		return decision{}, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonGenerationState,
 			"the previous generation uses model %q, which the server no longer offers", gen.Model)
 	}
-	events, err := g.kb.RollBack()
+	events, err := g.kb.Generations.RollBack()
 	return decision{events: events, reply: g.knowledgeBaseReply}, err
 }

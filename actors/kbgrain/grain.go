@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -174,15 +173,13 @@ func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 
 // applyToMany captures one effect for the event itself, and one for each document that it changed.
 func (s kbState) applyToMany(e journal.Event, ev kb.Event) error {
-	before := slices.Collect(s.All)
+	before := s.Documents.View()
 	err := s.Apply(e.Seq, e.Time, ev)
 	*s.capture = append(*s.capture, grain.Effect{Event: ev})
-	i := 0
-	for d := range s.All {
-		if d != before[i] {
-			*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: before[i], After: d})
+	for was := range before.All {
+		if d := s.Document(was.ID); d != was {
+			*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: was, After: d})
 		}
-		i++
 	}
 	return err
 }
@@ -204,7 +201,7 @@ func (b *base) isOpen() bool { return b.CanDecide() && b.kb.Phase() == kb.PhaseA
 // findDocument returns a document that exists and has not expired.
 func (b *base) findDocument(id string) (*kb.Document, error) {
 	d, err := b.kb.Find(id)
-	if err == nil && b.kb.Expired(d, b.cfg.Now()) {
+	if err == nil && b.kb.Documents.Expired(d, b.cfg.Now()) {
 		return nil, kb.NoDocument(b.ID().ID, id)
 	}
 	return d, err

@@ -47,10 +47,10 @@ func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) 
 }
 
 func historyProto(k *kb.KB) *granaryv1.History {
-	if k.IsRestricted() {
+	if k.Access.IsRestricted() {
 		return visibleHistory(k)
 	}
-	return &granaryv1.History{OldestRevision: k.OldestRevision(), FormerVersions: k.FormerVersions(), FormerBytes: k.FormerBytes()}
+	return &granaryv1.History{OldestRevision: k.Versions.OldestRevision(), FormerVersions: k.Versions.Count(), FormerBytes: k.Versions.Bytes()}
 }
 
 // listRevisions returns the revisions that changed search results, newest first.
@@ -73,7 +73,7 @@ func (g *kbGrain) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		l.next = min(l.next, at)
 	}
-	if l.size = wire.PageSize(r.GetPageSize(), 1000); g.kb.UsesAccessRules() {
+	if l.size = wire.PageSize(r.GetPageSize(), 1000); g.kb.Access.InUse() {
 		l.reader = g.readerOf(m.GetHeader())
 	}
 	g.readRevisions(c, l)
@@ -87,8 +87,8 @@ func (g *kbGrain) readRevisions(c grain.Call, l *revisionList) {
 			return
 		}
 		var reply *nodev1.KnowledgeBaseReply
-		g.kb.As(l.reader, func() {
-			if l.keepVisible(g.kb.HistoryFilter()); len(l.found) == l.size || !l.canRead() {
+		g.kb.Access.As(l.reader, func() {
+			if l.keepVisible(g.kb.Access.HistoryFilter()); len(l.found) == l.size || !l.canRead() {
 				reply = g.revisionsReply(l)
 			}
 		})

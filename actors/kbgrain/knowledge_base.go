@@ -32,23 +32,23 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	out := &granaryv1.KnowledgeBase{
 		Name: wire.KBName(g.ID().ID), Uid: g.kb.UID(), DisplayName: g.kb.DisplayName(), Description: g.kb.Description(),
 		Config: wire.ConfigProto(g.kb.Config()), EffectiveConfig: wire.EffectiveProto(eff, g.kb.ConfigVersion(), s.version()),
-		DocumentCounts: make(map[string]int64), ChunkCount: g.kb.Chunks(), SourceBytes: g.kb.SourceBytes() + g.kb.FileBytes(),
+		DocumentCounts: make(map[string]int64), ChunkCount: g.kb.Documents.Chunks(), SourceBytes: g.kb.Documents.SourceBytes() + g.kb.Documents.FileBytes(),
 		CreateTime: wire.Timestamp(g.kb.CreatedAt()), UpdateTime: wire.Timestamp(g.kb.UpdatedAt()), ChangeTime: wire.Timestamp(g.kb.ChangedAt()), Revision: g.Head(),
 		Etag: g.kb.Etag(), Workspace: g.kb.Workspace(), DocumentLimit: s.limits().DocumentsPerKB,
-		Retention: wire.RetentionProto(g.kb.Retention()), Generations: g.work.rebuilder.generationsProto(), Labels: g.kb.Labels(), History: historyProto(g.kb),
+		Retention: wire.RetentionProto(g.kb.Documents.Retention()), Generations: g.work.rebuilder.generationsProto(), Labels: g.kb.Labels(), History: historyProto(g.kb),
 	}
-	if keep := g.kb.KeepVersions(); keep > 0 {
+	if keep := g.kb.Versions.KeptFor(); keep > 0 {
 		out.KeepVersions = durationpb.New(keep)
 	}
 	if idle := g.kb.Idle(); idle > 0 {
 		out.ExpireAfterIdle, out.LastUseTime, out.ExpireTime = durationpb.New(idle), wire.Timestamp(g.lastUseTime()), wire.Timestamp(g.kb.IdleUntil(g.lastUse))
 	}
 	for _, st := range kb.States() {
-		if n := g.kb.Count(st); n > 0 {
+		if n := g.kb.Documents.Count(st); n > 0 {
 			out.DocumentCounts[st.String()] = int64(n)
 		}
 	}
-	if g.kb.IsRestricted() {
+	if g.kb.Access.IsRestricted() {
 		g.restrictTotals(out)
 	}
 	return out

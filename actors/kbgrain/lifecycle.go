@@ -21,7 +21,7 @@ const (
 func (g *kbGrain) HasPendingWork() bool {
 	switch g.kb.Phase() {
 	case kb.PhaseActive:
-		return g.kb.Importing() || g.kb.Pending() > 0 || g.kb.SiteRunning() || g.kb.Count(kb.StateDeleting) > 0 || !g.kb.Listed() ||
+		return g.kb.Importing() || g.kb.Documents.Pending() > 0 || g.kb.Connectors.Running() || g.kb.Documents.Count(kb.StateDeleting) > 0 || !g.kb.Listed() ||
 			hasGenerationWork(g.kb) || g.backlog.pending() ||
 			g.work != nil && (g.work.collector.hasGarbage() || g.work.rebuilder.hasPendingWork())
 	case kb.PhaseDeleting, kb.PhaseDeleted:
@@ -35,9 +35,9 @@ func (g *kbGrain) NextDue() time.Time {
 	if g.kb == nil || g.kb.Phase() != kb.PhaseActive {
 		return time.Time{}
 	}
-	next := g.kb.NextExpiry()
-	others := []time.Time{g.kb.NextSiteRun(), g.kb.OrphanSweepDue(), g.kb.VersionsDue(), g.kb.IdleUntil(g.lastUse)}
-	if previous := g.kb.FormerGeneration(); previous != nil {
+	next := g.kb.Documents.NextExpiry()
+	others := []time.Time{g.kb.Connectors.NextRun(), g.kb.Generations.OrphanSweepDue(), g.kb.Versions.ExpiryDue(), g.kb.IdleUntil(g.lastUse)}
+	if previous := g.kb.Generations.Former(); previous != nil {
 		others = append(others, previous.Until)
 	}
 	for _, at := range others {
@@ -74,7 +74,7 @@ func (g *kbGrain) Resume(ctx actor.Context) {
 		g.ensureWork().rebuilder.resume()
 		g.Tell(&wakeMsg{})
 	}
-	if g.kb.Pending() == 0 && g.kb.Count(kb.StateDeleting) == 0 {
+	if g.kb.Documents.Pending() == 0 && g.kb.Documents.Count(kb.StateDeleting) == 0 {
 		return
 	}
 	w := g.ensureWork()
@@ -113,7 +113,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w.notifier.flush()
 	g.startDue(ctx)
 	// The interval between snapshots grows with the knowledge base, because their cost does.
-	g.Checkpoint(1000 + int64(g.kb.Len())/2)
+	g.Checkpoint(1000 + int64(g.kb.Documents.Len())/2)
 	g.leaveWhenDrained()
 }
 
@@ -165,7 +165,7 @@ func (g *kbGrain) wake(ctx actor.Context, m *wakeMsg) {
 		g.work.registrar.register(func() {})
 	}
 	g.expire()
-	if due := g.kb.OrphanSweepDue(); g.isOpen() && !due.IsZero() && !due.After(g.cfg.Now()) {
+	if due := g.kb.Generations.OrphanSweepDue(); g.isOpen() && !due.IsZero() && !due.After(g.cfg.Now()) {
 		g.ensureWork().collector.sweepOrphans()
 	}
 	g.endRollbackWindow()
@@ -259,7 +259,7 @@ func (g *kbGrain) Drain(ctx actor.Context) {
 	w.runner.stopAll(ctx)
 	w.rebuilder.cancelAll()
 	w.runner.setDemand(sched.Demand{})
-	g.record(g.kb.Pause(), nil)
+	g.record(g.kb.Documents.Pause(), nil)
 	w.exports.endAll()
 	if !w.tasks.idle() {
 		// Data that is being erased is garbage for every owner, so a task may safely outlive the hand-off.

@@ -32,7 +32,7 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 		chunk := int(in.GetChunk())
 		f.Chunk = &chunk
 	}
-	events, err := g.kb.GiveFeedback(f, r.GetArchived())
+	events, err := g.kb.Evaluation.GiveFeedback(f, r.GetArchived())
 	if err != nil {
 		return decision{}, err
 	}
@@ -66,7 +66,7 @@ func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	size := min(wire.PageSize(r.GetPageSize(), 200), 200)
 	var page []int64
 	next := ""
-	for _, mark := range slices.Backward(g.kb.Feedback()) {
+	for _, mark := range slices.Backward(g.kb.Evaluation.Feedback()) {
 		if mark.Seq >= before || r.GetKind() != 0 && mark.Kind != kb.FeedbackKind(r.GetKind()) {
 			continue
 		}
@@ -98,9 +98,9 @@ func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 }
 
 func (g *kbGrain) listTestQuestions(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	reply := questionsReply(g.kb.TestQuestions(), g.existingDocument)
+	reply := questionsReply(g.kb.Evaluation.TestQuestions(), g.existingDocument)
 	list := reply.GetTestQuestions()
-	list.Revision, list.QuestionsHash = g.kb.ContentRevision(), quality.Hash(g.kb.TestQuestions())
+	list.Revision, list.QuestionsHash = g.kb.Evaluation.ContentRevision(), quality.Hash(g.kb.Evaluation.TestQuestions())
 	return reply
 }
 
@@ -134,7 +134,7 @@ const maxSuggestionFeedback = 1000
 
 // suggestTestQuestions derives test questions from the feedback on documents that still exist.
 func (g *kbGrain) suggestTestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
-	marks, set := g.kb.Feedback(), g.kb.TestQuestions()
+	marks, set := g.kb.Evaluation.Feedback(), g.kb.Evaluation.TestQuestions()
 	var seqs []int64
 	documents := make(map[string]*kb.Document)
 	for _, mark := range slices.Backward(marks[max(0, len(marks)-maxSuggestionFeedback):]) {
@@ -168,7 +168,7 @@ func (g *kbGrain) decideSetTestQuestions(m *nodev1.KnowledgeBaseCall) (decision,
 			questions[i].Documents = append(questions[i].Documents, d.GetId())
 		}
 	}
-	changed, err := g.kb.SetTestQuestions(questions, r.GetArchived())
+	changed, err := g.kb.Evaluation.SetTestQuestions(questions, r.GetArchived())
 	if err != nil {
 		return decision{}, err
 	}
@@ -176,7 +176,7 @@ func (g *kbGrain) decideSetTestQuestions(m *nodev1.KnowledgeBaseCall) (decision,
 }
 
 func (g *kbGrain) decideDeleteTestQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	events, err := g.kb.DeleteTestQuestions(m.GetDeleteTestQuestions().GetIds())
+	events, err := g.kb.Evaluation.DeleteTestQuestions(m.GetDeleteTestQuestions().GetIds())
 	return decision{events: events, reply: wire.DoneReply}, err
 }
 
@@ -187,18 +187,18 @@ func (g *kbGrain) decideRecordTestRun(m *nodev1.KnowledgeBaseCall) (decision, er
 	for i, result := range run.GetResults() {
 		results[i] = kb.TestResult{Question: result.GetQuestionId(), Rank: int(result.GetRank())}
 	}
-	events, err := g.kb.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
+	events, err := g.kb.Evaluation.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
 		Model: run.GetModel(), QuestionsHash: run.GetQuestionsHash(), Score: quality.Score(results), Fallbacks: int(run.GetFallbackCount()),
 		Unsettled: run.GetUnsettled()}, results)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		runs := g.kb.TestRuns()
+		runs := g.kb.Evaluation.TestRuns()
 		return testRunReply(runs[len(runs)-1], results)
 	}}, err
 }
 
 func (g *kbGrain) listTestRuns(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	out := &granaryv1.ListTestRunsResponse{}
-	for _, run := range slices.Backward(g.kb.TestRuns()) {
+	for _, run := range slices.Backward(g.kb.Evaluation.TestRuns()) {
 		out.Runs = append(out.Runs, testRunProto(run))
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestRuns{TestRuns: out}}
@@ -206,7 +206,7 @@ func (g *kbGrain) listTestRuns(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 
 func (g *kbGrain) getTestRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	number := int(m.GetGetTestRun().GetNumber())
-	runs := g.kb.TestRuns()
+	runs := g.kb.Evaluation.TestRuns()
 	at := slices.IndexFunc(runs, func(r kb.TestRunMark) bool { return r.Number == number })
 	if at < 0 {
 		g.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))

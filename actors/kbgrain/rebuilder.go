@@ -54,7 +54,7 @@ type builtMsg struct {
 func (r *rebuilder) ensurePlan() *buildPlan {
 	if r.plan == nil {
 		r.plan = &buildPlan{runs: make(map[string]*ingest.Build), rechunked: make(map[string]*ingest.Rechunked)}
-		for d := range r.kb.All {
+		for d := range r.kb.Documents.All {
 			r.enqueue(d.ID, d)
 		}
 	}
@@ -71,10 +71,10 @@ func (r *rebuilder) enqueue(id string, d *kb.Document) {
 	switch model := r.cfg.Models.Of(r.kb); {
 	case model.IsInterim(d):
 		b.interim.Add(id)
-	case d.HasStaleVectors(model.Name(), r.kb.Serving().Vectors):
+	case d.HasStaleVectors(model.Name(), r.kb.Generations.Serving().Vectors):
 		b.serving.Add(id)
 	}
-	if r.kb.Building() != nil && d.Unbuilt() {
+	if r.kb.Generations.Building() != nil && d.Unbuilt() {
 		b.next.Add(id)
 	}
 }
@@ -91,9 +91,9 @@ func (r *rebuilder) replan() {
 	if b == nil {
 		return
 	}
-	next := r.kb.Building()
+	next := r.kb.Generations.Building()
 	for _, run := range b.runs {
-		if run.Generation.ID != r.kb.Serving().ID && (next == nil || next.ID != run.Generation.ID) {
+		if run.Generation.ID != r.kb.Generations.Serving().ID && (next == nil || next.ID != run.Generation.ID) {
 			run.Cancel()
 		}
 	}
@@ -104,7 +104,7 @@ func (r *rebuilder) replan() {
 		}
 	}
 	b.serving, b.interim, b.next, b.retryAt, b.failures, b.waitReason = ingest.BuildQueue{}, ingest.BuildQueue{}, ingest.BuildQueue{}, time.Time{}, 0, ""
-	for d := range r.kb.All {
+	for d := range r.kb.Documents.All {
 		r.enqueue(d.ID, d)
 	}
 }
@@ -130,7 +130,7 @@ func (r *rebuilder) trackDocument(e grain.Effect) {
 	if run := b.runs[id]; run != nil && !run.Matches(e.After) {
 		run.Cancel()
 	}
-	if chunks := b.rechunked[id]; chunks != nil && (!e.After.UsesAttempt(chunks.From) || r.kb.Building() == nil || r.kb.Building().ID != chunks.Generation) {
+	if chunks := b.rechunked[id]; chunks != nil && (!e.After.UsesAttempt(chunks.From) || r.kb.Generations.Building() == nil || r.kb.Generations.Building().ID != chunks.Generation) {
 		delete(b.rechunked, id)
 		r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
 	}
@@ -140,20 +140,20 @@ func (r *rebuilder) trackDocument(e grain.Effect) {
 // hasGenerationWork reports whether the state alone shows pending work: unused vectors to delete, or a
 // generation that will be promoted automatically.
 func hasGenerationWork(k *kb.KB) bool {
-	next := k.Building()
-	return len(k.UnusedModels()) > 0 || next != nil && !next.Paused && !next.Hold
+	next := k.Generations.Building()
+	return len(k.Generations.UnusedModels()) > 0 || next != nil && !next.Paused && !next.Hold
 }
 
 // hasPendingWork reports whether there is work that proceeds without a request.
 func (r *rebuilder) hasPendingWork() bool {
-	b, next := r.plan, r.kb.Building()
+	b, next := r.plan, r.kb.Generations.Building()
 	return hasGenerationWork(r.kb) || r.hasUncommittedInterim() ||
 		b != nil && (len(b.runs)+b.serving.Len()+b.interim.Len() > 0 || next != nil && !next.Paused && b.next.Len() > 0)
 }
 
 // hasQueued reports whether advance may have something to do.
 func (r *rebuilder) hasQueued() bool {
-	b, next := r.ensurePlan(), r.kb.Building()
+	b, next := r.ensurePlan(), r.kb.Generations.Building()
 	return b.serving.Len()+b.interim.Len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
 }
 
@@ -203,7 +203,7 @@ func (r *rebuilder) startBuilds() (waiting int) {
 
 // nextQueue returns the most urgent queue that a build can start from, or nil.
 func (r *rebuilder) nextQueue() (kb.Generation, *ingest.BuildQueue) {
-	b, serving, next := r.plan, r.kb.Serving(), r.kb.Building()
+	b, serving, next := r.plan, r.kb.Generations.Serving(), r.kb.Generations.Building()
 	switch {
 	case b.serving.Len() > 0 && r.mayBuild(serving):
 		return serving, &b.serving
@@ -219,7 +219,7 @@ func (r *rebuilder) nextQueue() (kb.Generation, *ingest.BuildQueue) {
 func (r *rebuilder) mayBuild(gen kb.Generation) bool {
 	d := r.modelOf(gen)
 	switch {
-	case gen.Model != "" && gen.Model != d.Name() && gen.ID != r.kb.Serving().ID:
+	case gen.Model != "" && gen.Model != d.Name() && gen.ID != r.kb.Generations.Serving().ID:
 		return false // this node lacks the model; see migrateModel
 	case r.collecting != "" && r.collecting == gen.Model:
 		return false // the model's old vectors are being deleted
@@ -271,11 +271,11 @@ func (r *rebuilder) finish(m *builtMsg) {
 	delete(b.runs, id)
 	var events []kb.Event
 	if m.Err == nil {
-		if events, m.Err = r.kb.DocumentIsBuilt(m.Event); m.Err != nil {
+		if events, m.Err = r.kb.Generations.DocumentIsBuilt(m.Event); m.Err != nil {
 			r.enqueue(id, r.kb.Document(id))
 		}
 	}
-	current := m.Build.Matches(r.kb.Document(id)) && (m.Build.Serving || r.kb.Building() != nil && r.kb.Building().ID == m.Build.Generation.ID)
+	current := m.Build.Matches(r.kb.Document(id)) && (m.Build.Serving || r.kb.Generations.Building() != nil && r.kb.Generations.Building().ID == m.Build.Generation.ID)
 	switch {
 	case m.Err == nil:
 		b.failures, b.waitReason = 0, ""
@@ -356,8 +356,8 @@ func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
 	if b == nil || !r.CanDecide() || r.kb.Exists() != nil {
 		return nil
 	}
-	gen, state, remaining := r.kb.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()+r.interimCount()
-	if next := r.kb.Building(); next != nil {
+	gen, state, remaining := r.kb.Generations.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()+r.interimCount()
+	if next := r.kb.Generations.Building(); next != nil {
 		remaining = b.next.Len()
 		for id := range b.runs {
 			if r.kb.Document(id).Unbuilt() {
@@ -369,6 +369,6 @@ func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
 		return nil
 	}
 	return &granaryv1.GenerationBuild{Tenant: "tenants/" + r.ID().Tenant, KnowledgeBase: wire.KBName(r.ID().ID), Number: gen.ID, State: state,
-		Model: cmp.Or(gen.Model, r.servingModel()), DocumentCount: int64(r.kb.Len()), RemainingCount: int64(remaining),
+		Model: cmp.Or(gen.Model, r.servingModel()), DocumentCount: int64(r.kb.Documents.Len()), RemainingCount: int64(remaining),
 		BeginTime: wire.Timestamp(gen.Begun), WaitReason: r.waitReason(gen), InterimCount: int64(r.interimCount())}
 }

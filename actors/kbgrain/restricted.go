@@ -17,7 +17,7 @@ import (
 // operation has an entry in forRestricted.
 
 // restriction declares how an operation treats a restricted caller. It returns the error to refuse the call with,
-// or nil. It runs as that caller, see [kb.KB.As].
+// or nil. It runs as that caller, see [kb.Access.As].
 type restriction func(*kbGrain, *nodev1.KnowledgeBaseCall) error
 
 // forRestricted lists the operations that restricted callers may use.
@@ -74,7 +74,7 @@ func showsNoDocument(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
 // about answers an operation on a hidden document as one on a missing document.
 func about(name func(*nodev1.KnowledgeBaseCall) string) restriction {
 	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (err error) {
-		if id := wire.ResourceID(name(m)); g.kb.Hides(g.kb.Document(id)) {
+		if id := wire.ResourceID(name(m)); g.kb.Access.Hides(g.kb.Document(id)) {
 			_, err = g.kb.Find(id)
 		}
 		return err
@@ -108,14 +108,16 @@ func (b *base) readerOf(h *nodev1.Header) *kb.Reader {
 	return nil
 }
 
-// asCaller calls f with the state as the caller sees it. See [kb.KB.As] for what f may do.
-func (b *base) asCaller(m *nodev1.KnowledgeBaseCall, f func()) { b.kb.As(b.readerOf(m.GetHeader()), f) }
+// asCaller calls f with the state as the caller sees it. See [kb.Access.As] for what f may do.
+func (b *base) asCaller(m *nodev1.KnowledgeBaseCall, f func()) {
+	b.kb.Access.As(b.readerOf(m.GetHeader()), f)
+}
 
 // checkRestricted refuses a call that access rules do not allow.
 func (g *kbGrain) checkRestricted(m *nodev1.KnowledgeBaseCall) (err error) {
 	h := m.GetHeader()
 	switch {
-	case h.GetAsUser() == nil && !g.kb.UsesAccessRules(), g.seesAll(h):
+	case h.GetAsUser() == nil && !g.kb.Access.InUse(), g.seesAll(h):
 		return nil
 	case h.GetAsUser() != nil:
 		return kb.AllDocumentsError("you may not act as another user")
@@ -138,17 +140,17 @@ func (g *kbGrain) decideAsCaller(m *nodev1.KnowledgeBaseCall, decide decider) (d
 	if err := g.checkRestricted(m); err != nil {
 		return decision{}, err
 	}
-	g.kb.As(reader, func() {
+	g.kb.Access.As(reader, func() {
 		d, err = decide(g, m)
 		for _, e := range d.events {
-			if g.kb.Hides(g.kb.Document(kb.Subject(e))) {
+			if g.kb.Access.Hides(g.kb.Document(kb.Subject(e))) {
 				d, err = decision{}, wholeKnowledgeBaseError()
 			}
 		}
 	})
 	reply := d.reply
 	d.reply = func() (r *nodev1.KnowledgeBaseReply) {
-		g.kb.As(reader, func() { r = reply() })
+		g.kb.Access.As(reader, func() { r = reply() })
 		return r
 	}
 	return d, err
@@ -156,7 +158,7 @@ func (g *kbGrain) decideAsCaller(m *nodev1.KnowledgeBaseCall, decide decider) (d
 
 // markBypass makes the reply say that the caller bypasses access rules, for the audit log.
 func (g *kbGrain) markBypass(c grain.Call, h *nodev1.Header) grain.Call {
-	if !g.kb.UsesAccessRules() || h.GetInternal() || !g.seesAll(h) {
+	if !g.kb.Access.InUse() || h.GetInternal() || !g.seesAll(h) {
 		return c
 	}
 	return &bypassCall{c}

@@ -20,14 +20,14 @@ func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
 		return retrieval.Access{}
 	}
 	// A committed document may have a rule that the decided state has dropped.
-	policy := g.work.policies.committed(g.kb.Policy(), g.Committed())
-	return retrieval.Access{Reader: reader, Policy: policy, Restricted: g.kb.UsesAccessRules() || policy.Revision != g.kb.Policy().Revision}
+	policy := g.work.policies.committed(g.kb.Access.Policy(), g.Committed())
+	return retrieval.Access{Reader: reader, Policy: policy, Restricted: g.kb.Access.InUse() || policy.Revision != g.kb.Access.Policy().Revision}
 }
 
 // countVisibleStale counts the documents that a search may show, and whose vectors are not from the serving model.
 func (b *base) countVisibleStale(access *retrieval.Access) (n int) {
-	model, vectors := b.cfg.Models.Of(b.kb), b.kb.Serving().Vectors
-	for d := range b.kb.All {
+	model, vectors := b.cfg.Models.Of(b.kb), b.kb.Generations.Serving().Vectors
+	for d := range b.kb.Documents.All {
 		if d.HasStaleVectors(model.Name(), vectors) && !model.IsInterim(d) && access.Allows(d) {
 			n++
 		}
@@ -39,9 +39,9 @@ func (b *base) countVisibleStale(access *retrieval.Access) (n int) {
 func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
 	var states [kb.StateDeleting + 1]int64
 	var searchable, stale, interim, built int64
-	model, vectors, changed := b.cfg.Models.Of(b.kb), b.kb.Serving().Vectors, b.kb.UpdatedAt()
+	model, vectors, changed := b.cfg.Models.Of(b.kb), b.kb.Generations.Serving().Vectors, b.kb.UpdatedAt()
 	out.ChunkCount, out.SourceBytes = 0, 0
-	for d := range b.kb.Visible {
+	for d := range b.kb.Access.Visible {
 		states[d.State]++
 		out.SourceBytes += d.Source.Size
 		if d.Updated.After(changed) {
@@ -92,8 +92,8 @@ func countIf(condition bool) int64 {
 
 // visibleHistory counts the previous versions of the documents that the caller sees.
 func visibleHistory(k *kb.KB) *granaryv1.History {
-	out := &granaryv1.History{OldestRevision: k.OldestRevision()}
-	for d := range k.Visible {
+	out := &granaryv1.History{OldestRevision: k.Versions.OldestRevision()}
+	for d := range k.Access.Visible {
 		if d.Past != nil {
 			out.FormerVersions += int64(len(d.Past.Versions))
 			out.FormerBytes += d.Stored() - d.Source.Stored()
@@ -104,12 +104,12 @@ func visibleHistory(k *kb.KB) *granaryv1.History {
 
 // countHidden adds to a knowledge base's usage how much of it a caller of the tenant may not see.
 func (b *base) countHidden(caller *nodev1.Header, u *nodev1.Use) {
-	if caller == nil || !b.kb.UsesAccessRules() {
+	if caller == nil || !b.kb.Access.InUse() {
 		return
 	}
-	b.kb.As(b.readerOf(caller), func() {
-		for d := range b.kb.All {
-			if b.kb.Hides(d) {
+	b.kb.Access.As(b.readerOf(caller), func() {
+		for d := range b.kb.Documents.All {
+			if b.kb.Access.Hides(d) {
 				u.HiddenDocuments++
 				u.HiddenBytes += d.Stored()
 			}
@@ -120,8 +120,8 @@ func (b *base) countHidden(caller *nodev1.Header, u *nodev1.Use) {
 // visibleEvents removes the events that a reader may not see. Of the events without a document, only those about
 // the knowledge base's settings and index generations remain: the others can follow from hidden documents.
 func (b *base) visibleEvents(reader *kb.Reader, events []*granaryv1.Event) []*granaryv1.Event {
-	b.kb.As(reader, func() {
-		visible := b.kb.HistoryFilter()
+	b.kb.Access.As(reader, func() {
+		visible := b.kb.Access.HistoryFilter()
 		events = slices.DeleteFunc(events, func(e *granaryv1.Event) bool {
 			if e.GetDocument() != "" {
 				return !visible(wire.ResourceID(e.GetDocument()), e.GetRevision())
@@ -135,15 +135,17 @@ func (b *base) visibleEvents(reader *kb.Reader, events []*granaryv1.Event) []*gr
 // visibleProgress returns the progress since a cursor that a watcher may see.
 func (w *watchers) visibleProgress(wt *watcher) []*granaryv1.Progress {
 	list := w.progress.since(w.base, wt.req.GetProgressCursor())
-	w.kb.As(wt.reader, func() {
-		list = slices.DeleteFunc(list, func(p *granaryv1.Progress) bool { return w.kb.Hides(w.kb.Document(wire.ResourceID(p.GetDocument()))) })
+	w.kb.Access.As(wt.reader, func() {
+		list = slices.DeleteFunc(list, func(p *granaryv1.Progress) bool {
+			return w.kb.Access.Hides(w.kb.Document(wire.ResourceID(p.GetDocument())))
+		})
 	})
 	return list
 }
 
 // checkVisible returns those of some documents, which may be erased, whose events the caller may see.
 func (g *kbGrain) checkVisible(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	visible := g.kb.HistoryFilter()
+	visible := g.kb.Access.HistoryFilter()
 	ids := slices.DeleteFunc(slices.Clone(m.GetCheckVisible().GetDocumentIds()), func(id string) bool { return !visible(id, 0) })
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Visible{Visible: &nodev1.Visible{DocumentIds: ids}}}
 }

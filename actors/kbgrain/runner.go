@@ -57,7 +57,7 @@ func (r *runner) idle() bool      { return len(r.children) == 0 && r.queue.Len()
 
 // countQueue updates this knowledge base's share of the node's queue totals.
 func (r *runner) countQueue() {
-	now := r.kb.Queue()
+	now := r.kb.Documents.Queue()
 	r.cfg.counts.queue.replace(r.counted, now)
 	r.counted = now
 }
@@ -73,7 +73,7 @@ func (r *runner) close() {
 func (r *runner) resume() {
 	r.countQueue()
 	var paused []kb.Event
-	for d := range r.kb.All {
+	for d := range r.kb.Documents.All {
 		if !d.State.Pending() {
 			continue
 		}
@@ -170,7 +170,7 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 
 // start commits the start of a run before it spawns the child, so that a run which crashes the process is counted.
 func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
-	events, err := r.kb.Start(d.ID, ids.NewAttempt(r.scope()))
+	events, err := r.kb.Documents.Start(d.ID, ids.NewAttempt(r.scope()))
 	if err != nil {
 		c.permit.Release()
 		return
@@ -220,7 +220,7 @@ func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props 
 // newJob describes a run or a build of one document.
 func newJob(b *base, limits settings.Limits, d *kb.Document, model *models.Model, eff settings.Effective, permit *sched.Permit) ingest.Job {
 	return ingest.Job{Pipeline: b.cfg.Pipeline, Model: model, Scope: b.scope(), Fence: b.Fence(), KB: b.ID().ID, Doc: d, Options: ingest.ChunkOptions(eff),
-		Permit: permit, MaxSlots: int(limits.ConcurrentProcessing), Vectors: b.kb.Serving().Vectors, Report: b.Tell}
+		Permit: permit, MaxSlots: int(limits.ConcurrentProcessing), Vectors: b.kb.Generations.Serving().Vectors, Report: b.Tell}
 }
 
 // stop ends a document's run, if it has one.

@@ -118,7 +118,7 @@ func (b *base) outages() (out outages) {
 	if d.Outage != nil {
 		out.embedder = d.Outage()
 	}
-	if b.cfg.Vectors != nil && b.kb.Serving().Vectors != "" {
+	if b.cfg.Vectors != nil && b.kb.Generations.Serving().Vectors != "" {
 		out.vectors = service.Outage(b.cfg.Vectors.Outage())
 	}
 	return out

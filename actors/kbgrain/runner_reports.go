@@ -35,7 +35,7 @@ func (r *runner) receiveReport(m ingest.Report) {
 	case *ingest.MembersReport:
 		r.receiveMembers(m)
 	case *ingest.ChunkedReport:
-		events, err := r.kb.ChunksWritten(id.Doc, id.Version, id.Attempt, len(m.Rows), m.Model, m.Content)
+		events, err := r.kb.Documents.ChunksWritten(id.Doc, id.Version, id.Attempt, len(m.Rows), m.Model, m.Content)
 		if err == nil {
 			r.index.AddSegment(id.Attempt, "", m.Keywords)
 			r.index.KeepChunks(id.Attempt, &m.Chunked)
@@ -44,11 +44,11 @@ func (r *runner) receiveReport(m ingest.Report) {
 			}
 		}
 		if err == nil && r.cfg.Format() >= kb.FormatThird {
-			events = append(r.kb.SetFrontMatter(id.Doc, m.FrontMatter), events...)
+			events = append(r.kb.Documents.SetFrontMatter(id.Doc, m.FrontMatter), events...)
 		}
 		r.recordOutcome(id, "chunk", events, err, m.Decided)
 	case *ingest.IndexedReport:
-		events, err := r.kb.IndexWritten(id.Doc, id.Version, id.Attempt, m.Chunks, m.Embedded, m.Model, m.Content)
+		events, err := r.kb.Documents.IndexWritten(id.Doc, id.Version, id.Attempt, m.Chunks, m.Embedded, m.Model, m.Content)
 		for _, e := range events {
 			e.(*kb.DocumentIndexed).Vectors = m.Vectors
 		}
@@ -56,7 +56,7 @@ func (r *runner) receiveReport(m ingest.Report) {
 			r.index.AddSegment(id.Attempt, m.Model, m.Segment)
 		}
 		if err == nil {
-			events = append(r.kb.DropMembers(id.Doc, m.Members), events...)
+			events = append(r.kb.Documents.DropMembers(id.Doc, m.Members), events...)
 		}
 		r.recordOutcome(id, "index", events, err, nil)
 	case *ingest.PausedReport:
@@ -90,7 +90,7 @@ func (r *runner) discardSource(m *ingest.FetchedReport) {
 func (r *runner) receiveFetched(m *ingest.FetchedReport) {
 	id := m.RunID
 	err := r.kb.CheckStorage(id.Doc, m.Source.Size, r.settings.limits(), r.quota.available())
-	if d := r.kb.Document(id.Doc); r.kb.KeepVersions() > 0 && d != nil && d.Refetch && d.Source.SHA256 == m.Source.SHA256 {
+	if d := r.kb.Document(id.Doc); r.kb.Versions.KeptFor() > 0 && d != nil && d.Refetch && d.Source.SHA256 == m.Source.SHA256 {
 		err = nil // an unchanged page is not stored twice
 	}
 	if short, ok := errors.AsType[*kb.AllotmentShortfall](err); ok {
@@ -109,7 +109,7 @@ func (r *runner) receiveFetched(m *ingest.FetchedReport) {
 	}
 	var events []kb.Event
 	if err == nil {
-		events, err = r.kb.Fetched(id.Doc, id.Version, id.Attempt, m.Source, m.MediaType, m.Name)
+		events, err = r.kb.Documents.Fetched(id.Doc, id.Version, id.Attempt, m.Source, m.MediaType, m.Name)
 	}
 	r.recordFetched(m, events, err)
 }
@@ -174,9 +174,9 @@ func (r *runner) fail(m *ingest.FailedReport) {
 	}
 	log.Warn("processing failed", "document", m.Doc, "version", m.Version, "reason", m.Err.Reason, "stage", m.Err.Stage,
 		"retryable", m.Err.Retryable, "error", m.Cause)
-	decide := r.kb.RunFailed
+	decide := r.kb.Documents.RunFailed
 	if m.Progressed || errors.Is(m.Cause, journal.ErrFull) { // a full disk is not the document's fault
-		decide = r.kb.RunInterrupted
+		decide = r.kb.Documents.RunInterrupted
 	}
 	policy := r.cfg.Retry
 	if ingest.IsDependencyOutage(m.Cause) {

@@ -204,7 +204,7 @@ func (s *searchCall) awaitMinRevision() bool {
 // resolveConfig fixes the settings that the search runs with.
 func (s *searchCall) resolveConfig() bool {
 	g, w, r := s.g, s.g.work, s.msg.GetSearch()
-	s.target = retrieval.Target{KB: g.ID().ID, Scope: g.scope(), Stale: s.stale, Retention: g.kb.Retention(), Config: w.settings.effective(s.request.Override),
+	s.target = retrieval.Target{KB: g.ID().ID, Scope: g.scope(), Stale: s.stale, Retention: g.kb.Documents.Retention(), Config: w.settings.effective(s.request.Override),
 		ConfigVersion: g.kb.ConfigVersion(), TenantVersion: w.settings.version(), Began: time.Now()}
 	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) && len(s.msg.GetSearchPart().GetSeen()) == 0 { // analytics count first pages of real searches of the present
 		s.target.Log = w.searchLog.recorder()
@@ -222,7 +222,7 @@ func (s *searchCall) selectIndex() bool {
 	g, t := s.g, &s.target
 	g.work.index.Select(t)
 	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
-	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed(), g.kb.OldestRevision()
+	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed(), g.kb.Versions.OldestRevision()
 	if t.Config.Mode != settings.ModeKeyword {
 		t.Notice = g.work.rebuilder.searchNotice(&t.Access)
 	}
@@ -267,9 +267,9 @@ func needsOverlay(r *granaryv1.SearchRequest) bool {
 
 // pendingDocuments counts the visible, committed documents that are not fully indexed yet. It returns nil if there are none.
 func (b *base) pendingDocuments(access *retrieval.Access) *granaryv1.DocumentsOnTheWay {
-	n := b.kb.CountHiddenPending(access.Policy, access.Reader)
+	n := b.kb.Access.CountHiddenPending(access.Policy, access.Reader)
 	for need := range n {
-		n[need] = b.kb.CountInStage(kb.PendingStage(need)) - n[need]
+		n[need] = b.kb.Documents.CountInStage(kb.PendingStage(need)) - n[need]
 	}
 	for _, wr := range b.Uncommitted() {
 		for _, e := range wr.Effects {

@@ -29,14 +29,14 @@ type siteSyncs struct {
 // syncSites starts the syncs that are due, and those that an earlier activation left. It creates a kbWork only
 // if there are any.
 func (g *kbGrain) syncSites() {
-	if !g.isOpen() || len(g.kb.Sites()) == 0 {
+	if !g.isOpen() || len(g.kb.Connectors.All()) == 0 {
 		return
 	}
 	var due []kb.Event
 	if !g.cfg.Paused() { // otherwise the wake-up row stays due
-		due = g.kb.DueSiteRuns(g.cfg.Now())
+		due = g.kb.Connectors.DueRuns(g.cfg.Now())
 	}
-	if len(due) > 0 || g.kb.SiteRunning() {
+	if len(due) > 0 || g.kb.Connectors.Running() {
 		g.ensureWork().sites.startAll(due)
 	}
 }
@@ -50,7 +50,7 @@ func (s *siteSyncs) startAll(due []kb.Event) {
 		return
 	}
 	s.host.record(due, nil)
-	for _, site := range s.kb.Sites() {
+	for _, site := range s.kb.Connectors.All() {
 		run := site.Running()
 		if run == nil || run.By == "" && s.cfg.Paused() { // a scheduled sync that the original cluster began
 			continue
@@ -103,9 +103,9 @@ func (s *siteSyncs) finish(m *sourcesync.Result) {
 	if !s.CanDecide() {
 		return
 	}
-	if events, err := s.kb.EndConnectorRun(id, m.Run.Number, m.Gone, m.SiteResult, m.Checkpoint); err == nil {
+	if events, err := s.kb.Connectors.EndRun(id, m.Run.Number, m.Gone, m.SiteResult, m.Checkpoint); err == nil {
 		s.recordInBatches(events)
-		s.cfg.Sites.CountRun(s.ID(), s.kb.Site(id))
+		s.cfg.Sites.CountRun(s.ID(), s.kb.Connectors.Get(id))
 	}
 }
 
@@ -123,7 +123,7 @@ func (s *siteSyncs) recordInBatches(events []kb.Event) {
 
 // decideDelete removes a connector. It deletes its documents first, if requested, so that they never outlive it.
 func (s *siteSyncs) decideDelete(id string, documents bool, by string) (decision, error) {
-	events, err := s.kb.DeleteSite(id, documents)
+	events, err := s.kb.Connectors.Delete(id, documents)
 	if err != nil {
 		return decision{}, err
 	}
@@ -151,7 +151,7 @@ func (s *siteSyncs) progress(id string) (listed, done int32) {
 func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	site := siteOf(m.GetCreateSite().GetSite())
 	site.ID = m.GetCreateSite().GetSiteId()
-	events, err := g.kb.CreateSite(site)
+	events, err := g.kb.Connectors.CreateWebsite(site)
 	if err != nil {
 		return decision{}, err
 	}
@@ -161,13 +161,13 @@ func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateSite()
 	id := wire.ResourceID(r.GetSite().GetName())
-	events, err := g.kb.UpdateSite(id, siteOf(r.GetSite()), r.GetUpdateMask().GetPaths())
+	events, err := g.kb.Connectors.UpdateWebsite(id, siteOf(r.GetSite()), r.GetUpdateMask().GetPaths())
 	return decision{events: events, reply: g.siteReply(id)}, err
 }
 
 func (g *kbGrain) decideDeleteSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetDeleteSite()
-	site, err := g.kb.FindSite(wire.ResourceID(r.GetName()))
+	site, err := g.kb.Connectors.FindWebsite(wire.ResourceID(r.GetName()))
 	if err != nil {
 		return decision{}, err
 	}
@@ -177,12 +177,12 @@ func (g *kbGrain) decideDeleteSite(m *nodev1.KnowledgeBaseCall) (decision, error
 func (g *kbGrain) decideRunSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRunSite()
 	id := wire.ResourceID(r.GetName())
-	if _, err := g.kb.FindSite(id); err != nil {
+	if _, err := g.kb.Connectors.FindWebsite(id); err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
+	events, err := g.kb.Connectors.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Site(id).Last())}}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Connectors.Get(id).Last())}}
 	}}, err
 }
 
@@ -195,7 +195,7 @@ func (g *kbGrain) decideMoveDocument(m *nodev1.KnowledgeBaseCall) (decision, err
 
 func (g *kbGrain) getSite(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	id := wire.ResourceID(m.GetGetSite().GetName())
-	if _, err := g.kb.FindSite(id); err != nil {
+	if _, err := g.kb.Connectors.FindWebsite(id); err != nil {
 		return wire.ErrorReply(err)
 	}
 	return g.siteReply(id)()
@@ -203,7 +203,7 @@ func (g *kbGrain) getSite(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseRepl
 
 func (g *kbGrain) listSites(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	out := &granaryv1.ListSitesResponse{}
-	for _, s := range g.kb.Sites() {
+	for _, s := range g.kb.Connectors.All() {
 		if s.IsWebsite() {
 			out.Sites = append(out.Sites, g.siteProto(s))
 		}
@@ -212,7 +212,7 @@ func (g *kbGrain) listSites(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseRepl
 }
 
 func (g *kbGrain) listSiteRuns(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	s, err := g.kb.FindSite(wire.ResourceID(m.GetListSiteRuns().GetParent()))
+	s, err := g.kb.Connectors.FindWebsite(wire.ResourceID(m.GetListSiteRuns().GetParent()))
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
@@ -226,7 +226,7 @@ func (g *kbGrain) listSiteRuns(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBas
 // previewSite lists a site's pages in the background and compares them with the existing documents.
 func (g *kbGrain) previewSite(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetPreviewSite()
-	s, err := g.kb.SiteAt(r.GetAddress(), int(r.GetMaxPages()))
+	s, err := g.kb.Connectors.WebsiteAt(r.GetAddress(), int(r.GetMaxPages()))
 	if err != nil {
 		g.reply(c, wire.ErrorReply(err))
 		return
@@ -244,7 +244,7 @@ func siteOf(s *granaryv1.Site) kb.Site {
 
 func (g *kbGrain) siteReply(id string) func() *nodev1.KnowledgeBaseReply {
 	return func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Site{Site: g.siteProto(g.kb.Site(id))}}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Site{Site: g.siteProto(g.kb.Connectors.Get(id))}}
 	}
 }
 
@@ -267,7 +267,7 @@ func (g *kbGrain) siteRunProto(site string, r *kb.SiteRun) *granaryv1.SiteRun {
 	if r == nil {
 		return nil
 	}
-	if g.kb.IsRestricted() { // the counts and failures cover all pages
+	if g.kb.Access.IsRestricted() { // the counts and failures cover all pages
 		return &granaryv1.SiteRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended), Principal: r.By}
 	}
 	out := &granaryv1.SiteRun{Number: r.Number, BeginTime: wire.Timestamp(r.Begun), EndTime: wire.Timestamp(r.Ended),

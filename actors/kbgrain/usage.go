@@ -43,7 +43,7 @@ func addUsage(w *grain.Write, before, after kb.InitialLoad) {
 
 // quotaUse returns what the knowledge base uses of its tenant's quotas.
 func (g *kbGrain) quotaUse(m *nodev1.KnowledgeBaseCall) *nodev1.Use {
-	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Len()), SourceBytes: g.kb.StoredBytes(), Granted: g.grant.limit(g.kb),
+	u := &nodev1.Use{Uid: g.kb.UID(), Documents: int64(g.kb.Documents.Len()), SourceBytes: g.kb.StoredBytes(), Granted: g.grant.limit(g.kb),
 		Deleting: g.kb.Phase() == kb.PhaseDeleting || g.kb.Phase() == kb.PhaseDeleted}
 	if g.work != nil {
 		u.Running = int64(g.work.runner.running())
@@ -91,7 +91,7 @@ func (b *base) recount(ctx context.Context, head int64, u *nodev1.Use) error {
 	if err != nil {
 		return err
 	}
-	for d := range s.(kbState).All {
+	for d := range s.(kbState).Documents.All {
 		u.DocumentsCounted++
 		if err := b.countSources(ctx, d, u); err != nil {
 			return err

@@ -142,13 +142,13 @@ func (g *kbGrain) deferReply(send func(), after func(func())) {
 func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Write, error) {
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
-	policy := g.kb.Policy()
-	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, g.kb.WithMembers(events))
+	policy := g.kb.Access.Policy()
+	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, g.kb.Documents.WithMembers(events))
 	if err != nil {
 		return nil, err
 	}
 	wr.Effects, w.captured = w.captured, nil
-	w.policies.track(policy, g.kb.Policy(), g.Committed())
+	w.policies.track(policy, g.kb.Access.Policy(), g.Committed())
 	addUsage(wr, before, g.kb.InitialLoad())
 	w.notifier.track(wr)
 	w.collector.expect(wr)

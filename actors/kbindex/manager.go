@@ -128,7 +128,7 @@ func (m *Manager) committedDocuments(match func(*kb.Document) bool) []*kb.Docume
 		}
 	}
 	var out []*kb.Document
-	for d := range m.host.State().All {
+	for d := range m.host.State().Documents.All {
 		if committed, ok := changing[d.ID]; ok {
 			d = committed
 		}

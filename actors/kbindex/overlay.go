@@ -44,19 +44,19 @@ type overlayView struct {
 // if the generation is the serving one. The serving index must be ready.
 func (m *Manager) Overlay(revision, generation int64) (*retrieval.Overlay, error) {
 	k := m.host.State()
-	gen, err := k.Serving(), k.Exists()
+	gen, err := k.Generations.Serving(), k.Exists()
 	switch {
 	case err != nil:
 	case revision != 0 && generation != 0:
 		err = kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "as_of_revision and generation are mutually exclusive")
 	case revision != 0:
-		err = k.CheckRevision(revision, m.core.Committed())
+		err = k.Versions.CheckRevision(revision, m.core.Committed())
 	case switchedGeneration(m.core.Uncommitted()) != 0:
 		err = grain.TryAgain(retrieval.IndexRetry, "another generation is about to serve")
 	case generation == gen.ID:
 		return nil, nil
 	default:
-		gen, err = k.SearchableGeneration(generation)
+		gen, err = k.Generations.Searchable(generation)
 	}
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (m *Manager) DropStaleOverlays(e kb.Event) {
 		m.dropOverlays(func(o *overlayIndex) bool { return o.last.Docs[e.ID] != nil })
 	case *kb.VersionsExpired:
 		m.dropOverlays(func(o *overlayIndex) bool {
-			return o.key.revision != 0 && o.key.revision < m.host.State().OldestRevision()
+			return o.key.revision != 0 && o.key.revision < m.host.State().Versions.OldestRevision()
 		})
 	case *kb.GenerationPromoted, *kb.GenerationRolledBack, *kb.GenerationEnded:
 		m.dropAllOverlays()

@@ -19,7 +19,7 @@ import (
 func (m *Manager) Load() {
 	m.dropIfUnreadable()
 	if m.serving == nil {
-		m.serving = newIndex(m.servingModel(), m.host.State().Serving().Vectors)
+		m.serving = newIndex(m.servingModel(), m.host.State().Generations.Serving().Vectors)
 		m.startLoad(true)
 	}
 	if m.serving.engine != nil {

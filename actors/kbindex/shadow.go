@@ -73,8 +73,8 @@ func (m *Manager) CancelPrepare(err error) {
 
 // documentsIn returns the searchable documents as they will be when a generation serves.
 func (m *Manager) documentsIn(gen kb.Generation) []*kb.Document {
-	docs, serving := m.Documents(), m.host.State().Serving()
-	previous := m.host.State().FormerGeneration()
+	docs, serving := m.Documents(), m.host.State().Generations.Serving()
+	previous := m.host.State().Generations.Former()
 	for i, d := range docs {
 		if previous != nil && previous.ID == gen.ID {
 			docs[i] = d.RolledBack(serving)
@@ -191,9 +191,9 @@ func (m *Manager) demote(old *index) {
 	old.segments, old.chunked = nil, nil
 	old.cancelRenewal()
 	old.cancel()
-	gen := m.host.State().FormerGeneration()
+	gen := m.host.State().Generations.Former()
 	if gen == nil { // after a rollback
-		gen = m.host.State().Building()
+		gen = m.host.State().Generations.Building()
 	}
 	// An index that was first loaded while the switch was being committed has the model of the new generation.
 	matches := gen != nil && old.Model == m.cfg.Models.Named(gen.Model).Name() && old.Vectors == gen.Vectors
@@ -220,8 +220,8 @@ func (m *Manager) DropEndedGenerations() {
 		if s == nil {
 			return false
 		}
-		id, next, previous := s.generation.ID, k.Building(), k.FormerGeneration()
-		return id != k.Serving().ID && (next == nil || next.ID != id) && (previous == nil || previous.ID != id)
+		id, next, previous := s.generation.ID, k.Generations.Building(), k.Generations.Former()
+		return id != k.Generations.Serving().ID && (next == nil || next.ID != id) && (previous == nil || previous.ID != id)
 	}
 	if ended(m.shadow) {
 		m.CancelPrepare(grain.MovedError())

@@ -38,7 +38,7 @@ func (l *Lister) List(r *granaryv1.ListDocumentsRequest, inFilter func(*kb.Docum
 	}
 	switch {
 	case r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != "" || r.GetOrderBy() != ""):
-		out.StateCounts = l.listPage(r, l.KB.All, listed).GetStateCounts() // includes earlier pages
+		out.StateCounts = l.listPage(r, l.KB.Documents.All, listed).GetStateCounts() // includes earlier pages
 	case !r.GetCount() && r.GetBatch() != "":
 		out.StateCounts = CountBatch(l.KB, r.GetBatch())
 	}
@@ -101,7 +101,7 @@ func (l *Lister) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.
 func (l *Lister) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
 	hashes, hasPart := setOf(r.GetSha256()), substringMatcher(r.GetNameContains())
 	return func(d *kb.Document) bool {
-		if d.State == kb.StateDeleting || l.KB.Hides(d) || l.KB.Expired(d, l.Now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
+		if d.State == kb.StateDeleting || l.KB.Access.Hides(d) || l.KB.Documents.Expired(d, l.Now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {
@@ -141,13 +141,13 @@ func Iterate(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document
 		}
 	}
 	if r.GetOrder() != granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST {
-		return func(yield func(*kb.Document) bool) { k.After(max(from, first-1), yield) }, nil
+		return func(yield func(*kb.Document) bool) { k.Documents.After(max(from, first-1), yield) }, nil
 	}
 	if from == 0 {
 		from = math.MaxInt64
 	}
 	return func(yield func(*kb.Document) bool) {
-		k.Before(from, func(d *kb.Document) bool { return d.CreatedSeq >= first && yield(d) })
+		k.Documents.Before(from, func(d *kb.Document) bool { return d.CreatedSeq >= first && yield(d) })
 	}, nil
 }
 

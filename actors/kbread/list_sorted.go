@@ -154,9 +154,9 @@ func sortedPage(k *kb.KB, r *granaryv1.ListDocumentsRequest, match func(*kb.Docu
 	}
 	size, skip := wire.PageSize(r.GetPageSize(), 1000), int(r.GetSkip())
 	top := topk.New(skip+size+1, func(a, b entry) int { return order.compare(a.sortKey, b.sortKey) })
-	visit := k.All
+	visit := k.Documents.All
 	if order.descending { // values often rise with time, and the selector is fastest if the best come first
-		visit = func(yield func(*kb.Document) bool) { k.Before(math.MaxInt64, yield) }
+		visit = func(yield func(*kb.Document) bool) { k.Documents.Before(math.MaxInt64, yield) }
 	}
 	for d := range visit {
 		if !match(d) {

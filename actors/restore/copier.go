@@ -149,7 +149,7 @@ func (c *copier) publish(ctx context.Context) error {
 			return err
 		}
 	}
-	for d := range c.state.All {
+	for d := range c.state.Documents.All {
 		if d.IsDeadLetter() {
 			c.pending.SetDeadLetters = append(c.pending.SetDeadLetters, journal.DeadLetter{Key: d.ID, Name: d.Name, Reason: d.Error.Reason, Since: d.Updated})
 		}
@@ -175,17 +175,17 @@ func (c *copier) register(ctx context.Context) error {
 // closingEvents pauses scheduled syncs, deletes the documents of missing files, and removes the marker.
 func (c *copier) closingEvents() []kb.Event {
 	var events []kb.Event
-	for _, s := range c.state.Sites() {
+	for _, s := range c.state.Connectors.All() {
 		if s.Every > 0 && !s.Paused {
 			paused := *s
 			paused.Paused = true
-			pause, _ := c.state.UpdateConnector(paused) // the connector exists and is valid
+			pause, _ := c.state.Connectors.Update(paused) // the connector exists and is valid
 			events = append(events, pause...)
 			c.warn("%s: the scheduled sync of site %s is paused.", c.state.ID(), s.ID)
 		}
 	}
 	for _, file := range c.missingFiles {
-		events = append(events, c.state.DropFile(file, grain.System.Principal, false)...)
+		events = append(events, c.state.Documents.DropFile(file, grain.System.Principal, false)...)
 	}
 	return slices.Concat(events, []kb.Event{&kb.Registered{}, &kb.Imported{}})
 }

@@ -78,7 +78,7 @@ func (c *copier) copySources(ctx context.Context) error {
 // copyFiles points the documents that were created from files to the target tenant's files.
 func (c *copier) copyFiles(ctx context.Context) error {
 	blobs := make(map[string]string) // in the backup, by file
-	for d := range c.source.All {
+	for d := range c.source.Documents.All {
 		if d.Source.File != "" && d.State != kb.StateDeleting {
 			blobs[d.Source.File] = d.Source.Blob
 		}

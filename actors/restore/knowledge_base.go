@@ -76,10 +76,10 @@ func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string
 	if err != nil {
 		return err
 	}
-	restored := &granaryv1.RestoredKnowledgeBase{Name: wire.KBName(id), Documents: int64(source.Len() - source.Count(kb.StateDeleting)),
+	restored := &granaryv1.RestoredKnowledgeBase{Name: wire.KBName(id), Documents: int64(source.Documents.Len() - source.Documents.Count(kb.StateDeleting)),
 		Chunks: reply.GetKnowledgeBase().GetChunkCount()}
 	j.result.KnowledgeBases = append(j.result.KnowledgeBases, restored)
-	if source.UsesVectorStore() && !j.writeExternalVectors(ctx, id) {
+	if source.Generations.UsesVectorStore() && !j.writeExternalVectors(ctx, id) {
 		j.warn("%[1]s: its vectors are not in Qdrant, so it serves keyword search only. "+
 			"Run granary kb check %[1]s --repair, or granary kb rebuild %[1]s --vectors embedded.", id)
 	}

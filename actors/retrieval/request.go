@@ -71,7 +71,7 @@ type Target struct {
 	Overlay *Overlay      // of the requested revision or generation; nil: the present is searched
 
 	Revision       int64
-	OldestRevision int64  // see [kb.KB.OldestRevision]
+	OldestRevision int64  // see [kb.Versions.OldestRevision]
 	StateHash      string // identifies the state across nodes; empty while commits are pending
 	Stale          bool   // ownership could not be verified, and the request allows that
 

@@ -96,7 +96,7 @@ func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *
 	if s.IsWebsite() {
 		prefix = "http"
 	}
-	for d := range k.All {
+	for d := range k.Documents.All {
 		if d.State != kb.StateDeleting && strings.HasPrefix(d.Origin, prefix) {
 			r.known[d.Origin] = d
 		}

@@ -109,8 +109,8 @@ func TestARunOverManyObjectsFetchesOnlyTheChangedOnes_K6(t *testing.T) {
 	n, _ := strconv.Atoi(os.Getenv("GRANARY_TEST_CONNECTOR_OBJECTS"))
 	source, f := &bucket{objects: max(n, 10_000)}, &folder{KB: kb.New("notes")}
 	check(f.apply(f.Create("uid", kb.Patch{})))
-	check(f.apply(f.CreateConnector(*Blank("b", "bucket"))))
-	check(f.apply(f.BeginConnectorRun("b", kb.SiteRunRequest{}, false, time.Now())))
+	check(f.apply(f.Connectors.Create(*Blank("b", "bucket"))))
+	check(f.apply(f.Connectors.BeginRun("b", kb.SiteRunRequest{}, false, time.Now())))
 	for i := range source.objects {
 		o := object(i, 1)
 		check(f.sync(originPrefix("b")+o.ID, o.Path, o.Fingerprint, kb.SourceItem{Fingerprint: o.Fingerprint, Link: o.Link}))
@@ -123,7 +123,7 @@ func TestARunOverManyObjectsFetchesOnlyTheChangedOnes_K6(t *testing.T) {
 
 	revision, heap := f.Revision(), liveHeap()
 	source.atEnd = func() { heap = liveHeap() - heap }
-	run := NewRun(t.Context(), cfg, journal.Identity{Tenant: "acme", ID: "notes"}, f.KB, f.Site("b"), f.Site("b").Last(), nil)
+	run := NewRun(t.Context(), cfg, journal.Identity{Tenant: "acme", ID: "notes"}, f.KB, f.Connectors.Get("b"), f.Connectors.Get("b").Last(), nil)
 	defer run.Cancel()
 	check(run.run())
 

@@ -6,38 +6,38 @@ import (
 	"strconv"
 )
 
-// AccessRule returns the lists of a named rule, or of an inline rule that a document has.
-func (k *KB) AccessRule(id string) (*AccessRule, error) {
-	if rule := k.Policy().named[id]; rule != nil {
+// Rule returns the lists of a named rule, or of an inline rule that a document has.
+func (ac *Access) Rule(id string) (*AccessRule, error) {
+	if rule := ac.Policy().named[id]; rule != nil {
 		return rule, nil
 	}
-	if k.CountWithRule(id) > 0 && k.access.inUse[id].rule.IsInline() {
-		return k.access.inUse[id].rule, nil
+	if ac.CountWithRule(id) > 0 && ac.state.inUse[id].rule.IsInline() {
+		return ac.state.inUse[id].rule, nil
 	}
-	return nil, Errorf(CodeNotFound, ReasonAccessRuleNotFound, "access rule %q does not exist in knowledge base %q", id, k.id).With("access_rule", id)
+	return nil, Errorf(CodeNotFound, ReasonAccessRuleNotFound, "access rule %q does not exist in knowledge base %q", id, ac.owner.id).With("access_rule", id)
 }
 
 // NamedRules returns the named rules whose id sorts after the given one, in order.
-func (k *KB) NamedRules(after string) []*AccessRule {
-	rules := slices.DeleteFunc(slices.Collect(maps.Values(k.Policy().named)), func(r *AccessRule) bool { return r.ID <= after })
+func (ac *Access) NamedRules(after string) []*AccessRule {
+	rules := slices.DeleteFunc(slices.Collect(maps.Values(ac.Policy().named)), func(r *AccessRule) bool { return r.ID <= after })
 	slices.SortFunc(rules, compareRules)
 	return rules
 }
 
 // CountWithRule counts the documents that have a rule, including those that are being deleted.
-func (k *KB) CountWithRule(id string) int {
-	if k.access == nil || k.access.inUse[id] == nil {
+func (ac *Access) CountWithRule(id string) int {
+	if ac.state == nil || ac.state.inUse[id] == nil {
 		return 0
 	}
-	return k.access.inUse[id].documents
+	return ac.state.inUse[id].documents
 }
 
-// SetAccessRule decides to create or replace a named rule. It returns no events if nothing changes.
-func (k *KB) SetAccessRule(rule *AccessRule) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+// SetRule decides to create or replace a named rule. It returns no events if nothing changes.
+func (ac *Access) SetRule(rule *AccessRule) ([]Event, error) {
+	if err := ac.owner.Exists(); err != nil {
 		return nil, err
 	}
-	named := k.Policy().named
+	named := ac.Policy().named
 	switch old := named[rule.ID]; {
 	case rule.IsInline():
 		return nil, InvalidField("rule.id", "is required, and must not start with "+strconv.Quote(inlinePrefix))
@@ -51,31 +51,31 @@ func (k *KB) SetAccessRule(rule *AccessRule) ([]Event, error) {
 	return []Event{&AccessRuleSet{Rule: rule}}, nil
 }
 
-// DeleteAccessRule decides to delete a named rule. It returns no events for an unknown one.
-func (k *KB) DeleteAccessRule(id string) ([]Event, error) {
-	if err := k.Exists(); err != nil || k.Policy().named[id] == nil {
+// DeleteRule decides to delete a named rule. It returns no events for an unknown one.
+func (ac *Access) DeleteRule(id string) ([]Event, error) {
+	if err := ac.owner.Exists(); err != nil || ac.Policy().named[id] == nil {
 		return nil, err
 	}
-	if n := k.CountWithRule(id); n > 0 {
+	if n := ac.CountWithRule(id); n > 0 {
 		return nil, Errorf(CodeFailedPrecondition, ReasonAccessRuleInUse, "%d documents have the access rule %q; give them another rule or delete them first", n, id).
 			With("access_rule", id)
 	}
 	return []Event{&AccessRuleDeleted{ID: id}}, nil
 }
 
-// resolveAccess checks a rule that a request gives to a document, and returns what the document stores.
-func (k *KB) resolveAccess(rule *AccessRule) (*AccessRule, error) {
+// resolve checks a rule that a request gives to a document, and returns what the document stores.
+func (ac *Access) resolve(rule *AccessRule) (*AccessRule, error) {
 	if rule == nil {
 		return nil, nil
 	}
 	lists, err := rule, error(nil)
 	switch {
 	case rule.isReference():
-		lists, err = k.AccessRule(rule.ID)
+		lists, err = ac.Rule(rule.ID)
 	case !rule.IsInline():
 		return nil, InvalidField("access", "must have either the id of a named rule or lists, not both")
 	}
-	if err := k.checkNoLockout(lists); err != nil { // first, so that a restricted caller cannot probe for rules
+	if err := ac.checkNoLockout(lists); err != nil { // first, so that a restricted caller cannot probe for rules
 		return nil, err
 	}
 	if err != nil || !lists.IsInline() {
@@ -85,8 +85,8 @@ func (k *KB) resolveAccess(rule *AccessRule) (*AccessRule, error) {
 }
 
 // checkNoLockout keeps a restricted caller from storing a document that it could not update or delete afterwards.
-func (k *KB) checkNoLockout(lists *AccessRule) error {
-	if k.viewer != nil && !k.viewer.reader.Passes(lists) {
+func (ac *Access) checkNoLockout(lists *AccessRule) error {
+	if ac.viewer != nil && !ac.viewer.reader.Passes(lists) {
 		return AllDocumentsError("the access rule does not let you see the document")
 	}
 	return nil
@@ -110,12 +110,12 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	if err := k.Exists(); err != nil {
 		return Addition{}, err
 	}
-	imported, err := k.importRule(&r)
+	imported, err := k.Access.importRule(&r)
 	if err != nil {
 		return Addition{}, err
 	}
 	if imported == nil {
-		if r.Access, err = k.resolveAccess(r.Access); err != nil {
+		if r.Access, err = k.Access.resolve(r.Access); err != nil {
 			return Addition{}, err
 		}
 	}
@@ -136,23 +136,23 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 
 // importRule handles a named rule that comes from an archive, with its lists. It turns the request's rule into a
 // reference, and returns the event that creates the rule if this is its first document.
-func (k *KB) importRule(r *AddRequest) ([]Event, error) {
+func (ac *Access) importRule(r *AddRequest) ([]Event, error) {
 	rule := r.Access
 	if !r.Distinct || rule == nil || rule.IsInline() || rule.isReference() {
 		return nil, nil
 	}
-	if r.Access = (&AccessRule{ID: rule.ID}); k.Policy().named[rule.ID] != nil {
+	if r.Access = (&AccessRule{ID: rule.ID}); ac.Policy().named[rule.ID] != nil {
 		return nil, nil
 	}
-	if err := k.checkNoLockout(rule); err != nil {
+	if err := ac.checkNoLockout(rule); err != nil {
 		return nil, err
 	}
-	return k.SetAccessRule(rule)
+	return ac.SetRule(rule)
 }
 
-// changeAccess decides another rule for a document. nil removes its rule.
-func (k *KB) changeAccess(d *Document, rule *AccessRule) ([]Event, error) {
-	rule, err := k.resolveAccess(rule)
+// change decides another rule for a document. nil removes its rule.
+func (ac *Access) change(d *Document, rule *AccessRule) ([]Event, error) {
+	rule, err := ac.resolve(rule)
 	switch {
 	case err != nil || rule.id() == d.Rule:
 		return nil, err

@@ -101,12 +101,12 @@ func (f ruleFixture) erase(id string) {
 // seenBy lists the documents that a user sees, and those whose first event they see.
 func seenBy(k *KB, user string, created map[string]int64) (out string) {
 	r := NewReader([]string{user})
-	k.As(&r, func() {
-		for d := range k.Visible {
+	k.Access.As(&r, func() {
+		for d := range k.Access.Visible {
 			out += d.ID
 		}
 		for _, id := range []string{"x", "y"} {
-			if k.HistoryFilter()(id, created[id]) {
+			if k.Access.HistoryFilter()(id, created[id]) {
 				out += "+" + id
 			}
 		}
@@ -116,7 +116,7 @@ func seenBy(k *KB, user string, created map[string]int64) (out string) {
 
 func TestRulesSurviveBothKindsOfSnapshot_M1(t *testing.T) {
 	f, created := newRuleFixture(t), make(map[string]int64)
-	f.apply(f.SetAccessRule(mustRule(t, "named", nil, []string{"user:bob"})))
+	f.apply(f.Access.SetRule(mustRule(t, "named", nil, []string{"user:bob"})))
 	f.add("a", nil)
 	f.add("b", mustRule(t, "named", nil))
 	f.add("c", mustRule(t, "", nil, []string{"user:ada"}))
@@ -149,8 +149,8 @@ func TestForgottenErasuresHideTheirEvents_M1(t *testing.T) {
 		f.add("other", rule)
 		f.erase("other")
 	}
-	if got := seenBy(f.KB, "user:bob", created); got != "" || len(f.access.erased) != maxErasedRestricted {
-		t.Errorf("bob sees %q, and %d erasures are kept", got, len(f.access.erased))
+	if got := seenBy(f.KB, "user:bob", created); got != "" || len(f.Access.state.erased) != maxErasedRestricted {
+		t.Errorf("bob sees %q, and %d erasures are kept", got, len(f.Access.state.erased))
 	}
 }
 
@@ -158,8 +158,8 @@ func TestARefusedBatchLeavesNoRule_M1(t *testing.T) {
 	f, rule := newRuleFixture(t), mustRule(t, "", nil, []string{"user:ada"})
 	f.add("a", nil)
 	_, err := f.AddAll([]AddRequest{ruleRequest("a", rule), ruleRequest("b", rule), ruleRequest("c", mustRule(t, "unknown", nil))})
-	if !Is(err, ReasonAccessRuleNotFound) || f.UsesAccessRules() || f.Policy().Revision != 0 || f.Document("a").Access() != nil {
-		t.Errorf("error %v, state %+v", err, f.access)
+	if !Is(err, ReasonAccessRuleNotFound) || f.Access.InUse() || f.Access.Policy().Revision != 0 || f.Document("a").Access() != nil {
+		t.Errorf("error %v, state %+v", err, f.Access.state)
 	}
 }
 

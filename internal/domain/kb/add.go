@@ -58,11 +58,11 @@ func (k *KB) addContent(r AddRequest) (Addition, error) {
 	if err := r.check(); err != nil {
 		return Addition{}, err
 	}
-	if err := k.checkSiteRun(r.Site, r.SiteRun); err != nil {
+	if err := k.Connectors.checkRun(r.Site, r.SiteRun); err != nil {
 		return Addition{}, err
 	}
 	switch {
-	case r.Distinct && k.fromOrigin(r.Origin).Archive() == "": // an imported archive may have added its member already
+	case r.Distinct && k.Documents.fromOrigin(r.Origin).Archive() == "": // an imported archive may have added its member already
 		return k.addDistinct(r)
 	case r.Format == FormatFirst:
 		return k.addFirst(r)
@@ -80,7 +80,7 @@ func (k *KB) addContent(r AddRequest) (Addition, error) {
 	case d == nil:
 		return k.addNew(r, id)
 	case r.OnDuplicate != DuplicateNewVersion && d.isUpToDate(r.Source) && !d.changesCharset(r):
-		return k.updateDescription(r, d), nil
+		return k.Documents.updateDescription(r, d), nil
 	}
 	return k.nextVersion(r, d)
 }
@@ -115,22 +115,22 @@ func (k *KB) resolveTarget(r *AddRequest) (d *Document, id string, err error) {
 	}
 	switch {
 	case r.Origin != "":
-		d, id = k.resolveByOrigin(r)
+		d, id = k.Documents.resolveByOrigin(r)
 	case r.ID != "":
 		d, id = k.Document(r.ID), r.ID
 	default:
 		id = r.NewID
-		k.withBytes(r.Source.SHA256, func(same *Document) bool {
-			if same.Name == r.Name && !k.Expired(same, r.Now) && !k.Hides(same) {
+		k.Documents.withBytes(r.Source.SHA256, func(same *Document) bool {
+			if same.Name == r.Name && !k.Documents.Expired(same, r.Now) && !k.Access.Hides(same) {
 				d = same
 			}
 			return d == nil
 		})
 	}
-	if k.Hides(d) {
+	if k.Access.Hides(d) {
 		return nil, "", identityTakenError()
 	}
-	if d != nil && (d.State == StateDeleting || k.Expired(d, r.Now)) {
+	if d != nil && (d.State == StateDeleting || k.Documents.Expired(d, r.Now)) {
 		// The document can no longer be reported as existing either.
 		return nil, "", stateError(d, "is being deleted")
 	}
@@ -139,15 +139,15 @@ func (k *KB) resolveTarget(r *AddRequest) (d *Document, id string, err error) {
 
 // resolveByOrigin returns the document with the request's origin, or the one with its id and no
 // origin. If there is none, it returns a free id.
-func (k *KB) resolveByOrigin(r *AddRequest) (*Document, string) {
-	if d := k.fromOrigin(r.Origin); d != nil {
+func (ds *Documents) resolveByOrigin(r *AddRequest) (*Document, string) {
+	if d := ds.fromOrigin(r.Origin); d != nil {
 		return d, d.ID
 	}
 	if r.ID == "" {
 		return nil, r.NewID
 	}
 	for _, id := range []string{r.ID, deriveID(r.ID, r.Origin)} {
-		d := k.Document(id)
+		d := ds.get(id)
 		if d == nil || d.Origin == "" || d.Origin == r.Origin { // the last case is a document being deleted
 			return d, id
 		}
@@ -157,14 +157,14 @@ func (k *KB) resolveByOrigin(r *AddRequest) (*Document, string) {
 
 // addDistinct adds a document from an archive unchanged. Its id and origin must be unused.
 func (k *KB) addDistinct(r AddRequest) (Addition, error) {
-	if k.Hides(k.Document(r.ID)) || k.Hides(k.fromOrigin(r.Origin)) {
+	if k.Access.Hides(k.Document(r.ID)) || k.Access.Hides(k.Documents.fromOrigin(r.Origin)) {
 		return Addition{}, identityTakenError()
 	}
 	if d := k.Document(r.ID); d != nil {
 		return Addition{}, duplicateError(d, "a document with this id already exists")
 	}
 	var events []Event
-	if d := k.fromOrigin(r.Origin); d != nil {
+	if d := k.Documents.fromOrigin(r.Origin); d != nil {
 		if d.Origin != d.Source.URL {
 			return Addition{}, duplicateError(d, "a document with this origin already exists")
 		}
@@ -203,8 +203,8 @@ func (k *KB) refuseDuplicate(r AddRequest, target *Document) (err error) {
 	if target != nil {
 		return duplicateError(target, "the document already exists")
 	}
-	k.withBytes(r.Source.SHA256, func(same *Document) bool {
-		if !k.Expired(same, r.Now) && !k.Hides(same) {
+	k.Documents.withBytes(r.Source.SHA256, func(same *Document) bool {
+		if !k.Documents.Expired(same, r.Now) && !k.Access.Hides(same) {
 			err = duplicateError(same, "a document with the same source already exists")
 		}
 		return err == nil
@@ -246,8 +246,8 @@ func (r *AddRequest) checkExpiry() error {
 }
 
 // updateDescription decides a metadata-only update of d. Fields that the request omits are kept.
-func (k *KB) updateDescription(r AddRequest, d *Document) Addition {
-	was, is := d.description(), k.mergedDescription(r, d)
+func (ds *Documents) updateDescription(r AddRequest, d *Document) Addition {
+	was, is := d.description(), ds.mergedDescription(r, d)
 	a := Addition{ID: d.ID, Exists: true, Updated: !was.sameContent(is)}
 	if !was.same(is) {
 		a.Events = []Event{&DocumentUpdated{ID: d.ID, Description: is}}
@@ -256,7 +256,7 @@ func (k *KB) updateDescription(r AddRequest, d *Document) Addition {
 }
 
 // mergedDescription returns the description of d with the request applied.
-func (k *KB) mergedDescription(r AddRequest, d *Document) Description {
+func (ds *Documents) mergedDescription(r AddRequest, d *Document) Description {
 	is := d.description()
 	is.Name = firstOf(r.Name, is.Name)
 	if len(r.Metadata) > 0 {
@@ -272,7 +272,7 @@ func (k *KB) mergedDescription(r AddRequest, d *Document) Description {
 	switch {
 	case r.Origin != "":
 		is.Origin = r.Origin
-	case r.Source.URL != "" && is.Origin == d.Source.URL && k.fromOrigin(r.Source.URL) == nil:
+	case r.Source.URL != "" && is.Origin == d.Source.URL && ds.fromOrigin(r.Source.URL) == nil:
 		is.Origin = r.Source.URL // the document now comes from another URL
 	}
 	return is
@@ -295,7 +295,7 @@ func (k *KB) nextVersion(r AddRequest, d *Document) (Addition, error) {
 	if err := k.checkLimits(r, d); err != nil {
 		return Addition{}, err
 	}
-	is := k.mergedDescription(r, d)
+	is := k.Documents.mergedDescription(r, d)
 	if r.ExpireAt.IsZero() && !d.keepsExpiry(r) {
 		is.ExpireAt = time.Time{}
 	}

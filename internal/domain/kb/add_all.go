@@ -21,7 +21,7 @@ func (e *BatchAddError) Unwrap() error { return e.Err }
 // The events must be applied together. The error is a *[BatchAddError], or a *[AllotmentShortfall] with the
 // storage that the whole list needs beyond the allotment.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
-	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.versions, changed: k.changed, policy: k.Policy()}
+	t := dryRun{k: k, revision: k.revision, bytes: k.StoredBytes(), versions: k.Versions.retention, changed: k.changed, policy: k.Access.Policy()}
 	defer t.rollBack()
 	out := make([]Addition, len(list))
 	for i, r := range list {
@@ -68,17 +68,10 @@ func (t *dryRun) apply(events []Event, r AddRequest) error {
 
 func (t *dryRun) rollBack() {
 	for i := len(t.done) - 1; i >= 0; i-- {
-		x := t.done[i]
-		if x.before == nil {
-			t.k.account(x.after, nil)
-			t.k.remove(x.after)
-			continue
-		}
-		t.k.replace(x.before)
-		t.k.account(x.after, x.before)
+		t.k.put(t.done[i].after, t.done[i].before)
 	}
-	t.k.revision, t.k.versions, t.k.changed = t.revision, t.versions, t.changed
-	if t.k.access != nil {
-		t.k.access.policy = t.policy
+	t.k.revision, t.k.Versions.retention, t.k.changed = t.revision, t.versions, t.changed
+	if t.k.Access.state != nil {
+		t.k.Access.state.policy = t.policy
 	}
 }

@@ -116,7 +116,7 @@ func TestC3_AddAllRefusesAllForOne(t *testing.T) {
 	if _, err := k.AddAll(list[:2]); err != nil {
 		t.Errorf("at the edge: %v", err)
 	}
-	granted := k.SourceBytes() + 4
+	granted := k.Documents.SourceBytes() + 4
 	for i := range list {
 		list[i].Granted = &granted
 	}

@@ -78,8 +78,8 @@ func TestSameBytesMeetTheDocumentThatIsThere_C2(t *testing.T) {
 					if got != want {
 						t.Errorf("got %s, wanted %s", got, want)
 					}
-					if w.k.Len() != 1 {
-						t.Errorf("%d documents with the same bytes", w.k.Len())
+					if w.k.Documents.Len() != 1 {
+						t.Errorf("%d documents with the same bytes", w.k.Documents.Len())
 					}
 				})
 			}
@@ -152,7 +152,7 @@ func TestFetchedBytesOfAnotherDocumentFailOnlyIfThatWasAsked_K1(t *testing.T) {
 		d := w.start("page")
 		fetch := func(d *kb.Document) *kb.Document {
 			source := kb.Source{Blob: w.fresh("blob"), Size: 1, SHA256: first.Source.SHA256}
-			w.do(w.k.Fetched("page", d.Version, d.Attempt, source, "", ""))
+			w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, source, "", ""))
 			return w.k.Document("page")
 		}
 		d = fetch(d)

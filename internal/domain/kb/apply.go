@@ -11,11 +11,17 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentAdded:
 		return k.applyAdded(seq, at, e)
 	case *DocumentUpdated:
-		return k.applyDescribed(seq, at, e)
+		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Moved++ })
+		return k.edit(seq, at, e.ID, func(old, d *Document) {
+			d.Name, d.Origin, d.ExpireAt, d.Date, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Date, e.Batch
+			d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
+			k.Versions.retainPrevious(old, d, seq, at)
+		})
 	case *DocumentAccessChanged:
-		return k.applyAccessChanged(seq, at, e)
+		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.AccessChanged++ })
+		return k.edit(seq, at, e.ID, func(_, d *Document) { k.Access.applyChanged(d, e, seq) })
 	case *DocumentSynced:
-		return k.applySynced(seq, at, e)
+		return k.edit(seq, at, e.ID, func(_, d *Document) { d.Site, d.Item = e.Site, new(e.Item) })
 	case *DocumentStarted:
 		return k.applyStarted(seq, at, e)
 	case *DocumentFetched:
@@ -45,7 +51,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentCancelled:
 		return k.change(seq, at, e.ID, e.Version, StateCancelled, endRun)
 	case *DocumentDeleteRequested:
-		k.changeRun(e.Site, func(r *SiteRun) { r.Gone++ })
+		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Gone++ })
 		return k.change(seq, at, e.ID, 0, StateDeleting, func(d *Document) {
 			d.Erasure = &Erasure{By: e.By, At: at, Seq: seq, Expired: e.Expired, Garbage: GarbageBetween(d, nil)}
 			endRun(d)
@@ -53,9 +59,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentErasing:
 		return k.applyDocErasing(seq, at, e)
 	case *DocumentDeleted:
-		k.trackOrphans(k.Document(e.ID), nil, at)
-		k.rememberErased(k.Document(e.ID), seq)
-		return k.applyDeleted(e.ID)
+		return k.applyDeleted(seq, at, e.ID)
 	case *DocumentBuilt:
 		return k.applyBuilt(e)
 	}
@@ -140,33 +144,33 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 	old := k.Document(e.ID)
 	if old == nil {
 		d := &Document{ID: e.ID, Created: at, CreatedSeq: seq, Site: e.Site}
-		k.fillVersion(d, e, at)
-		k.setAccess(d, e.Access)
+		k.Documents.fillVersion(d, e, at)
+		k.Access.assign(d, e.Access)
 		d.Updated, d.UpdatedSeq = at, seq
-		k.insert(d)
-		k.changeRun(e.Site, func(r *SiteRun) { r.New++ })
+		k.put(nil, d)
+		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.New++ })
 		return nil
 	}
 	if e.Version != old.Version+1 {
 		return fmt.Errorf("version %d follows %d", e.Version, old.Version)
 	}
-	k.changeRun(e.Site, func(r *SiteRun) { r.Changed++ })
+	k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Changed++ })
 	return k.change(seq, at, e.ID, 0, StateQueued, func(d *Document) {
-		k.fillVersion(d, e, at)
+		k.Documents.fillVersion(d, e, at)
 		if e.Refetch {
 			d.inheritWork(old)
 		}
 	})
 }
 
-func (k *KB) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
+func (ds *Documents) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	if !e.Renewed || d.VersionAt.IsZero() {
 		d.VersionAt = at
 	}
 	if d.Item != nil && d.Source.SHA256 != e.Source.SHA256 { // the fingerprint is that of other content
 		d.Item = &SourceItem{Link: d.Item.Link, SetsAccess: d.Item.SetsAccess}
 	}
-	d.ExpireAt, d.Date, d.Origin = e.ExpireAt, e.Date, k.origin(d, e)
+	d.ExpireAt, d.Date, d.Origin = e.ExpireAt, e.Date, ds.origin(d, e)
 	d.Name, d.MediaType, d.OnDuplicate = e.Name, e.MediaType, e.OnDuplicate
 	d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
 	d.Chunking, d.Version, d.Source, d.State = e.Chunking, e.Version, e.Source, StateQueued
@@ -178,31 +182,14 @@ func (k *KB) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 
 // origin returns the origin of a version. Events of the first release have none; there a URL is
 // the origin of the first document fetched from it.
-func (k *KB) origin(d *Document, e *DocumentAdded) string {
+func (ds *Documents) origin(d *Document, e *DocumentAdded) string {
 	if e.Origin != "" {
 		return e.Origin
 	}
-	if e.Source.URL != "" && k.fromOrigin(e.Source.URL) == nil {
+	if e.Source.URL != "" && ds.fromOrigin(e.Source.URL) == nil {
 		return e.Source.URL
 	}
 	return d.Origin
-}
-
-// applyDescribed updates a document's description without changing its state.
-func (k *KB) applyDescribed(seq int64, at time.Time, e *DocumentUpdated) error {
-	old := k.Document(e.ID)
-	if old == nil || old.State == StateDeleting {
-		return fmt.Errorf("document %q does not exist", e.ID)
-	}
-	d := old.clone()
-	d.Name, d.Origin, d.ExpireAt, d.Date, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Date, e.Batch
-	d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
-	d.touch(seq, at)
-	k.retainPrevious(old, d, seq, at)
-	k.replace(d)
-	k.account(old, d)
-	k.changeRun(e.Site, func(r *SiteRun) { r.Moved++ })
-	return nil
 }
 
 // change replaces a document by a changed copy in state to. version 0 means any.
@@ -225,63 +212,53 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 		d.Trace = nil
 	}
 	d.syncGenerations(old)
-	k.retainPrevious(old, d, seq, at)
-	k.replace(d)
-	k.account(old, d)
-	k.trackOrphans(old, d, at)
+	k.Versions.retainPrevious(old, d, seq, at)
+	k.put(old, d)
+	k.Generations.trackOrphans(old, d, at)
 	return nil
 }
 
-func (k *KB) applyDeleted(id string) error {
+// edit replaces a document by a changed copy in the same state.
+func (k *KB) edit(seq int64, at time.Time, id string, edit func(old, d *Document)) error {
+	old := k.Document(id)
+	if old == nil || old.State == StateDeleting {
+		return fmt.Errorf("document %q does not exist", id)
+	}
+	d := old.clone()
+	edit(old, d)
+	d.touch(seq, at)
+	k.put(old, d)
+	return nil
+}
+
+func (k *KB) applyDeleted(seq int64, at time.Time, id string) error {
 	d := k.Document(id)
 	if d == nil || d.State != StateDeleting {
 		return fmt.Errorf("document %q is not being deleted", id)
 	}
-	k.account(d, nil)
-	k.remove(d)
-	k.tombstones = append(k.tombstones[max(0, len(k.tombstones)+1-maxTombstones):], tombstone{d.ID, d.CreatedSeq})
+	k.Generations.trackOrphans(d, nil, at)
+	k.Access.rememberErased(d, seq)
+	k.put(d, nil)
+	k.Documents.addTombstone(d)
 	return nil
 }
 
-// account updates counters and indexes after one document changed.
-func (k *KB) account(old, now *Document) {
-	k.needs[old.PendingStage()]--
-	k.needs[now.PendingStage()]++
-	if old.awaitsRetry() {
-		k.retrying--
-	}
-	if now.awaitsRetry() {
-		k.retrying++
-	}
-	if old != nil {
-		k.counts[old.State]--
-		k.bytes -= old.Source.Stored()
-		k.fileBytes -= old.Source.Size - old.Source.Stored()
-		k.chunks -= old.liveChunks()
-	}
-	if now != nil {
-		k.counts[now.State]++
-		k.bytes += now.Source.Stored()
-		k.fileBytes += now.Source.Size - now.Source.Stored()
-		k.chunks += now.liveChunks()
-	}
-	k.formerVersions += int64(len(now.past().Versions) - len(old.past().Versions))
-	k.formerBytes += now.formerBytes() - old.formerBytes()
-	k.countAccess(now, 1) // first, so that a rule that stays in use is not dropped
-	k.countAccess(old, -1)
-	k.countMember(old, -1)
-	k.countMember(now, 1)
-	k.countBatch(old, -1)
-	k.countBatch(now, 1)
-	k.schedule(old, now)
-	if k.lookup != nil {
-		k.lookup.move(old, now)
-	}
+// put replaces old with now in all parts. old is nil for a new document, and now for one that is removed.
+func (k *KB) put(old, now *Document) {
+	k.Documents.put(old, now)
+	k.Versions.account(old, now)
+	k.Access.count(now, 1) // first, so that a rule that stays in use is not dropped
+	k.Access.count(old, -1)
 }
 
-func (d *Document) liveChunks() int64 {
-	if d.Live == nil || d.State == StateDeleting {
-		return 0
+// replaceAll replaces each document that is not being deleted with the result of rewrite.
+func (k *KB) replaceAll(rewrite func(*Document) *Document) {
+	for d := range k.Documents.All {
+		if d.State == StateDeleting {
+			continue
+		}
+		if c := rewrite(d); c != d {
+			k.put(d, c)
+		}
 	}
-	return int64(d.Live.Chunks)
 }

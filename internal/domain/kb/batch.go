@@ -9,12 +9,12 @@ type batch struct {
 // Batch counts a batch's documents by state, and returns a lower bound of their CreatedSeq.
 // Documents being deleted are excluded.
 func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
-	b := k.batches[id]
+	b := k.Documents.batches[id]
 	if b == nil {
 		return nil, 0
 	}
 	counts = make(map[DocumentState]int)
-	if k.IsRestricted() {
+	if k.Access.IsRestricted() {
 		k.InBatch(id, func(d *Document) bool {
 			if d.State < StateDeleting {
 				counts[d.State]++
@@ -33,8 +33,8 @@ func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
 
 // InBatch visits the documents of a batch, in order of creation.
 func (k *KB) InBatch(id string, yield func(*Document) bool) {
-	if b := k.batches[id]; b != nil {
-		k.After(b.first-1, func(d *Document) bool { return d.Batch != id || k.Hides(d) || yield(d) })
+	if b := k.Documents.batches[id]; b != nil {
+		k.Documents.After(b.first-1, func(d *Document) bool { return d.Batch != id || k.Access.Hides(d) || yield(d) })
 	}
 }
 
@@ -54,21 +54,21 @@ func (k *KB) CancelBatch(id string) ([]Event, error) {
 }
 
 // countBatch adds a document to its batch's counts, or subtracts it.
-func (k *KB) countBatch(d *Document, by int32) {
+func (ds *Documents) countBatch(d *Document, by int32) {
 	if d == nil || d.Batch == "" || d.State >= StateDeleting {
 		return
 	}
-	b := k.batches[d.Batch]
+	b := ds.batches[d.Batch]
 	if b == nil {
-		if k.batches == nil {
-			k.batches = make(map[string]*batch)
+		if ds.batches == nil {
+			ds.batches = make(map[string]*batch)
 		}
 		b = &batch{first: d.CreatedSeq}
-		k.batches[d.Batch] = b
+		ds.batches[d.Batch] = b
 	}
 	b.first = min(b.first, d.CreatedSeq)
 	b.counts[d.State] += by
 	if b.counts == [StateDeleting]int32{} {
-		delete(k.batches, d.Batch)
+		delete(ds.batches, d.Batch)
 	}
 }

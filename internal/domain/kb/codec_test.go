@@ -218,12 +218,12 @@ func FuzzRestoreNeverPanics_INV12(f *testing.F) {
 		if twice, err := again.Freeze()(); err != nil || string(twice) != string(once) {
 			t.Fatalf("snapshot %s became %s (%v)", once, twice, err)
 		}
-		for d := range k.All {
-			_, _ = k.Start(d.ID, "attempt")
+		for d := range k.Documents.All {
+			_, _ = k.Documents.Start(d.ID, "attempt")
 			_, _ = k.Reprocess(d.ID, nil)
 			_ = d.Due(time.Time{})
 			kb.GarbageBetween(d, nil)
 		}
-		k.Pause()
+		k.Documents.Pause()
 	})
 }

@@ -25,7 +25,7 @@ func ValidSlug(id string) bool { return ValidID(id) && id[0] >= 'a' }
 func ValidDocumentID(id string) bool { return docIDPattern.MatchString(id) }
 
 // Exists fails unless the knowledge base can be read and written.
-func (k *KB) Exists() error {
+func (k *identity) Exists() error {
 	if k.phase != PhaseActive {
 		return k.NoKnowledgeBase()
 	}
@@ -34,7 +34,7 @@ func (k *KB) Exists() error {
 
 // NoKnowledgeBase returns the error for a knowledge base that does not exist or that the caller
 // may not see. The two cases are indistinguishable.
-func (k *KB) NoKnowledgeBase() *Error {
+func (k *identity) NoKnowledgeBase() *Error {
 	return Errorf(CodeNotFound, ReasonKnowledgeBaseNotFound, "knowledge base %q does not exist", k.id).
 		With("knowledge_base", k.id)
 }
@@ -87,8 +87,8 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 	if len(mask) == 0 {
 		return nil, Errorf(CodeInvalidArgument, ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
-	e := &Updated{DisplayName: k.name, Description: k.descr, Config: k.config, ConfigVersion: k.configVersion + 1, Retention: k.retention,
-		Labels: k.labels, Idle: k.idle, KeepVersions: k.versions.For}
+	e := &Updated{DisplayName: k.name, Description: k.descr, Config: k.config, ConfigVersion: k.configVersion + 1, Retention: k.Documents.retention,
+		Labels: k.labels, Idle: k.idle, KeepVersions: k.Versions.retention.For}
 	for _, path := range mask {
 		switch path {
 		case "display_name":
@@ -116,7 +116,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 	if err := cmp.Or(checkIdle(e.Idle), checkKeepVersions(e.KeepVersions)); err != nil {
 		return nil, err
 	}
-	if e.KeepVersions < k.versions.For {
+	if e.KeepVersions < k.Versions.retention.For {
 		return []Event{e, &VersionsExpired{}}, nil
 	}
 	return []Event{e}, nil
@@ -162,9 +162,9 @@ func (k *KB) Delete(etag string) ([]Event, error) {
 // checkLimits enforces the document and storage limits. A new version of old (nil for a new
 // document) does not count as another document, and the bytes that it replaces are credited.
 func (k *KB) checkLimits(r AddRequest, old *Document) error {
-	if old == nil && int64(len(k.docs)) >= r.Limits.DocumentsPerKB {
+	if old == nil && int64(k.Documents.Len()) >= r.Limits.DocumentsPerKB {
 		return Errorf(CodeResourceExhausted, ReasonDocumentLimit,
-			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit", k.id, len(k.docs)).
+			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit", k.id, k.Documents.Len()).
 			With("limit", fmt.Sprint(r.Limits.DocumentsPerKB))
 	}
 	return k.checkStorage(old, r.Source.Stored(), r.Limits, r.Granted)
@@ -172,7 +172,7 @@ func (k *KB) checkLimits(r AddRequest, old *Document) error {
 
 // CheckStorage checks that size bytes fit as the source of document id. It fails with
 // STORAGE_LIMIT, or with a *AllotmentShortfall if the tenant might grant more. Call it before
-// [KB.Fetched], because the size of a URL's content was unknown when [KB.Add] checked the limits.
+// [Documents.Fetched], because the size of a URL's content was unknown when [KB.Add] checked the limits.
 func (k *KB) CheckStorage(id string, size int64, limits settings.Limits, granted *int64) error {
 	return k.checkStorage(k.Document(id), size, limits, granted)
 }
@@ -182,7 +182,7 @@ func (k *KB) CheckStorage(id string, size int64, limits settings.Limits, granted
 func (k *KB) CheckRoom(id, origin string, size int64, limits settings.Limits, granted *int64) error {
 	old := k.Document(id)
 	if origin != "" {
-		old, _ = k.resolveByOrigin(&AddRequest{ID: id, Origin: origin})
+		old, _ = k.Documents.resolveByOrigin(&AddRequest{ID: id, Origin: origin})
 	}
 	return k.checkStorage(old, size, limits, granted)
 }
@@ -199,7 +199,7 @@ func (e *AllotmentShortfall) Error() string {
 // retained versions until it is erased.
 func (k *KB) checkStorage(old *Document, size int64, limits settings.Limits, granted *int64) error {
 	held, grows := k.StoredBytes(), size
-	if old != nil && !k.keepsSource(old) {
+	if old != nil && !k.Versions.keepsSource(old) {
 		held, grows = held-old.Source.Stored(), size-old.Source.Stored()
 	}
 	if size > limits.StorageBytes-held {
@@ -227,17 +227,8 @@ func stateError(d *Document, why string) error {
 		With("document", d.ID).With("state", d.State.String())
 }
 
-// Find looks a document up.
-func (k *KB) Find(id string) (*Document, error) {
-	if err := k.Exists(); err != nil {
-		return nil, err
-	}
-	d := k.Document(id)
-	if d == nil || d.State == StateDeleting || k.Hides(d) {
-		return nil, NoDocument(k.id, id)
-	}
-	return d, nil
-}
+// Find looks up a document that the current reader may see.
+func (k *KB) Find(id string) (*Document, error) { return k.Access.find(id) }
 
 // NoDocument returns the error for a missing document.
 func NoDocument(kbID, id string) error {
@@ -305,9 +296,9 @@ func WorkspaceOr(id string) string {
 }
 
 // DropFile decides the deletion of the document that is made of a file.
-func (k *KB) DropFile(id, by string, expired bool) []Event {
-	d := k.Document(id)
-	if k.phase != PhaseActive || d == nil || d.State == StateDeleting || d.Source.File != id {
+func (ds *Documents) DropFile(id, by string, expired bool) []Event {
+	d := ds.get(id)
+	if ds.owner.phase != PhaseActive || d == nil || d.State == StateDeleting || d.Source.File != id {
 		return nil
 	}
 	return []Event{&DocumentDeleteRequested{ID: id, By: by, Expired: expired}}

@@ -77,10 +77,10 @@ func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 		t.Errorf("created although the journal is still there: %v", err)
 	}
 	revision := w.k.Revision()
-	w.k.Reset()
+	w.k.ResetTo(w.k.Revision())
 	w.journal[len(w.journal)-1].reset = true
 	nothingWorks(t, w)
-	if w.k.Len() != 0 || w.k.UID() != "" || w.k.Listed() || w.k.Revision() != revision || w.k.Phase() != kb.PhaseNone {
+	if w.k.Documents.Len() != 0 || w.k.UID() != "" || w.k.Listed() || w.k.Revision() != revision || w.k.Phase() != kb.PhaseNone {
 		t.Errorf("left after erasure: %s", observe(t, w.k, nil))
 	}
 	erased := kb.New("docs") // as it is loaded when the journal is gone
@@ -111,7 +111,7 @@ func nothingWorks(t *testing.T, w *world) {
 			t.Errorf("command %d: %v", i, err)
 		}
 	}
-	if events, err := w.k.Start("a", "attempt"); err != kb.ErrStale {
+	if events, err := w.k.Documents.Start("a", "attempt"); err != kb.ErrStale {
 		t.Errorf("a run starts: %v %v", events, err)
 	}
 }
@@ -196,7 +196,7 @@ func TestDocumentsAreListedInOrderAfterARevision_C1(t *testing.T) {
 	w.do(w.k.DeleteDocument("a"))
 	w.apply(&kb.DocumentDeleted{ID: "a"})
 	list := func(seq int64, limit int) (ids string) {
-		for d := range func(yield func(*kb.Document) bool) { w.k.After(seq, yield) } {
+		for d := range func(yield func(*kb.Document) bool) { w.k.Documents.After(seq, yield) } {
 			if ids += d.ID; len(ids) == limit {
 				break
 			}

@@ -10,6 +10,13 @@ import (
 // WebsiteType is the type of a connector that crawls a website.
 const WebsiteType = "website"
 
+// Connectors is the part of a [KB] that holds its connectors, including websites, and their runs.
+type Connectors struct {
+	owner *identity
+	docs  *Documents
+	list  []*Site // by id; replaced on change, so that snapshots may share it
+}
+
 // Connection is how a connector reaches its source and selects items. A plain website has none. It is immutable.
 type Connection struct {
 	Type              string            `json:"type"`
@@ -78,39 +85,39 @@ func ConnectorGroupPrefix(kbID, connector string) string {
 // ConnectorGroups starts the ids of the groups of all connectors of a knowledge base.
 func ConnectorGroups(kbID string) string { return "connector/" + kbID + "/" }
 
-// FindConnector looks up a connector of any type.
-func (k *KB) FindConnector(id string) (*Site, error) {
-	if err := k.Exists(); err != nil {
+// Find looks up a connector of any type.
+func (cs *Connectors) Find(id string) (*Site, error) {
+	if err := cs.owner.Exists(); err != nil {
 		return nil, err
 	}
-	if s := k.Site(id); s != nil {
+	if s := cs.Get(id); s != nil {
 		return s, nil
 	}
-	return nil, Errorf(CodeNotFound, ReasonConnectorNotFound, "connector %q does not exist in knowledge base %q", id, k.id).With("connector", id)
+	return nil, Errorf(CodeNotFound, ReasonConnectorNotFound, "connector %q does not exist in knowledge base %q", id, cs.owner.id).With("connector", id)
 }
 
-// CreateConnector decides to add a connector. The caller has validated its settings.
-func (k *KB) CreateConnector(s Site) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+// Create decides to add a connector. The caller has validated its settings.
+func (cs *Connectors) Create(s Site) ([]Event, error) {
+	if err := cs.owner.Exists(); err != nil {
 		return nil, err
 	}
 	if err := s.checkConnector(); err != nil {
 		return nil, err
 	}
 	switch {
-	case k.Site(s.ID) != nil:
-		return nil, Errorf(CodeAlreadyExists, ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, k.id).With("connector", s.ID)
-	case len(k.sites) >= MaxSites:
+	case cs.Get(s.ID) != nil:
+		return nil, Errorf(CodeAlreadyExists, ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, cs.owner.id).With("connector", s.ID)
+	case len(cs.list) >= MaxSites:
 		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxSites)
 	case s.IsWebsite():
-		return k.CreateSite(s)
+		return cs.CreateWebsite(s)
 	}
 	return []Event{s.set()}, nil
 }
 
-// UpdateConnector decides to replace a connector's settings and schedule. It returns no events if nothing changes.
-func (k *KB) UpdateConnector(s Site) ([]Event, error) {
-	old, err := k.FindConnector(s.ID)
+// Update decides to replace a connector's settings and schedule. It returns no events if nothing changes.
+func (cs *Connectors) Update(s Site) ([]Event, error) {
+	old, err := cs.Find(s.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -136,28 +143,28 @@ func (s *Site) checkConnector() error {
 	return nil
 }
 
-// BeginConnectorRun is [KB.BeginSiteRun] for a run that a caller requests.
-func (k *KB) BeginConnectorRun(id string, r SiteRunRequest, incremental bool, now time.Time) ([]Event, error) {
-	if _, err := k.FindConnector(id); err != nil {
+// BeginRun is [Connectors.BeginSiteRun] for a run that a caller requests.
+func (cs *Connectors) BeginRun(id string, r SiteRunRequest, incremental bool, now time.Time) ([]Event, error) {
+	if _, err := cs.Find(id); err != nil {
 		return nil, err
 	}
-	events, err := k.BeginSiteRun(id, r, now)
+	events, err := cs.BeginSiteRun(id, r, now)
 	for _, e := range events {
 		e.(*SiteRunBegun).All = !incremental
 	}
 	return events, err
 }
 
-// EndConnectorRun is [KB.EndSiteRun] with a checkpoint, which the last event carries, so that it is never stored
+// EndRun is [Connectors.EndSiteRun] with a checkpoint, which the last event carries, so that it is never stored
 // before the deletions. If they are withheld, the next run lists everything and finds them again.
-func (k *KB) EndConnectorRun(id string, run int64, gone []string, r SiteResult, next *Checkpoint) ([]Event, error) {
-	events, err := k.EndSiteRun(id, run, gone, r)
+func (cs *Connectors) EndRun(id string, run int64, gone []string, r SiteResult, next *Checkpoint) ([]Event, error) {
+	events, err := cs.EndSiteRun(id, run, gone, r)
 	if err != nil || next == nil {
 		return events, err
 	}
 	ended := events[len(events)-1].(*SiteRunEnded)
 	if ended.Checkpoint = next; ended.Error != nil && ended.Error.Reason == ReasonMassDeletion {
-		ended.Checkpoint = &Checkpoint{Permissions: k.Site(id).Checkpoint.Permissions}
+		ended.Checkpoint = &Checkpoint{Permissions: cs.Get(id).Checkpoint.Permissions}
 	}
 	return events, nil
 }
@@ -174,10 +181,10 @@ func (s *Site) massLossError(lost, all int) *DocumentError {
 // SyncItem decides the changes that make a document mirror an item: its access rule, name, content and link.
 // r.Origin identifies the document. Without a source the content stays, and so does its fingerprint.
 func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
-	if err := k.checkSiteRun(r.Site, r.SiteRun); err != nil {
+	if err := k.Connectors.checkRun(r.Site, r.SiteRun); err != nil {
 		return Addition{}, err
 	}
-	d := k.fromOrigin(r.Origin)
+	d := k.Documents.fromOrigin(r.Origin)
 	item.SetsAccess = r.Access != nil
 	switch {
 	case r.Source.Blob != "":
@@ -215,17 +222,4 @@ func (k *KB) describeItem(d *Document, r AddRequest) (Addition, error) {
 		}
 	}
 	return Addition{ID: d.ID, Exists: true, Events: events}, err
-}
-
-func (k *KB) applySynced(seq int64, at time.Time, e *DocumentSynced) error {
-	old := k.Document(e.ID)
-	if old == nil || old.State == StateDeleting {
-		return fmt.Errorf("document %q does not exist", e.ID)
-	}
-	d := old.clone()
-	d.Site, d.Item = e.Site, new(e.Item)
-	d.touch(seq, at)
-	k.replace(d)
-	k.account(old, d)
-	return nil
 }

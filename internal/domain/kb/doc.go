@@ -7,6 +7,9 @@
 // anything. The caller appends them to the grain's journal and applies them. Documents are
 // replaced, never mutated, so a pointer from [KB.Document] stays valid and unchanged.
 //
+// [KB] is an aggregate of parts that own their fields and rules: [Documents], [Generations], [Connectors],
+// [Access], [Versions] and [Evaluation]. Only KB changes them, when it applies an event.
+//
 // A document version moves through the states below. A forward step may skip or repeat
 // stages, because only durable steps are events. The only way back is through QUEUED: after
 // a crash, the next run restarts from there at the stage that the durable work allows.

@@ -90,7 +90,7 @@ func (k *KB) applyDocErasing(seq int64, at time.Time, e *DocumentErasing) error 
 	next.Counts = &e.Counts
 	d.Erasure = &next
 	d.touch(seq, at)
-	k.replace(d)
+	k.put(old, d)
 	return nil
 }
 

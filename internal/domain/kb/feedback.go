@@ -2,6 +2,15 @@ package kb
 
 import "time"
 
+// Evaluation is the part of a [KB] that holds feedback, test questions and test runs.
+type Evaluation struct {
+	owner    *identity
+	access   *Access
+	feedback []FeedbackMark // by seq
+	tests    *testSet       // nil until there is a question
+	remarks  int64          // events since ContentRevision
+}
+
 // FeedbackKind classifies feedback on a search result.
 type FeedbackKind uint8
 
@@ -52,8 +61,8 @@ type FeedbackMark struct {
 }
 
 // GiveFeedback decides to record feedback. Feedback from an archive may refer to a deleted document.
-func (k *KB) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+func (ev *Evaluation) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
+	if err := ev.owner.Exists(); err != nil {
 		return nil, err
 	}
 	switch {
@@ -69,7 +78,7 @@ func (k *KB) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
 		f.Rating = worstRating
 	}
 	if f.Document != "" && !archived {
-		if _, err := k.Find(f.Document); err != nil {
+		if _, err := ev.access.find(f.Document); err != nil {
 			return nil, err
 		}
 	}
@@ -83,13 +92,13 @@ func feedbackError(field, message string) error {
 }
 
 // Feedback lists the feedback entries, oldest first. The caller must not modify the result.
-func (k *KB) Feedback() []FeedbackMark { return k.feedback }
+func (ev *Evaluation) Feedback() []FeedbackMark { return ev.feedback }
 
 // Ratings counts the feedback that is listed by its rating, from the worst to the best.
-func (k *KB) Ratings() []int32 {
+func (ev *Evaluation) Ratings() []int32 {
 	var counts [bestRating + 1]int32
-	visible := k.HistoryFilter()
-	for _, m := range k.feedback {
+	visible := ev.access.HistoryFilter()
+	for _, m := range ev.feedback {
 		if m.Document == "" || visible(m.Document, m.Seq) {
 			counts[m.Rating]++
 		}
@@ -97,9 +106,17 @@ func (k *KB) Ratings() []int32 {
 	return counts[worstRating:]
 }
 
-func (k *KB) applyFeedback(seq int64, e *FeedbackGiven) {
-	if len(k.feedback) >= MaxFeedback {
-		k.feedback = k.feedback[1:] // not shifted in place: a snapshot may be reading the slice
+// apply folds a feedback or test event.
+func (ev *Evaluation) apply(seq int64, at time.Time, e Event) {
+	switch e := e.(type) {
+	case *FeedbackGiven:
+		if len(ev.feedback) >= MaxFeedback {
+			ev.feedback = ev.feedback[1:] // not shifted in place: a snapshot may be reading the slice
+		}
+		ev.feedback = append(ev.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document})
+	case *TestQuestionsChanged:
+		ev.tests = ev.testSet().changed(e)
+	case *TestRunRecorded:
+		ev.tests = ev.testSet().withRun(TestRunMark{e.TestRun, seq, at})
 	}
-	k.feedback = append(k.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document})
 }

@@ -144,12 +144,12 @@ func (s *Source) simplify() { s.MediaType, s.ETag, s.LastModified = "", "", "" }
 func (k *KB) addFirst(r AddRequest) (Addition, error) {
 	r.Origin = ""
 	named := k.Document(r.ID)
-	if named != nil && (named.State == StateDeleting || k.Expired(named, r.Now)) {
+	if named != nil && (named.State == StateDeleting || k.Documents.Expired(named, r.Now)) {
 		return Addition{}, stateError(named, "is being deleted")
 	}
 	d := named
 	if d == nil {
-		d = k.withSource(r)
+		d = k.Documents.withSource(r)
 	}
 	switch {
 	case d == nil:
@@ -163,15 +163,15 @@ func (k *KB) addFirst(r AddRequest) (Addition, error) {
 }
 
 // withSource gives the oldest document with the same bytes, or from the same URL.
-func (k *KB) withSource(r AddRequest) (d *Document) {
+func (ds *Documents) withSource(r AddRequest) (d *Document) {
 	if r.Source.SHA256 == "" {
-		if d = k.fromOrigin(r.Source.URL); k.Expired(d, r.Now) {
+		if d = ds.fromOrigin(r.Source.URL); ds.Expired(d, r.Now) {
 			return nil
 		}
 		return d
 	}
-	k.withBytes(r.Source.SHA256, func(same *Document) bool {
-		if !k.Expired(same, r.Now) {
+	ds.withBytes(r.Source.SHA256, func(same *Document) bool {
+		if !ds.Expired(same, r.Now) {
 			d = same
 		}
 		return d == nil

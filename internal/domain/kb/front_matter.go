@@ -14,8 +14,8 @@ func isFrontMatterKey(key string) bool { return strings.HasPrefix(key, frontMatt
 
 // SetFrontMatter decides to replace the metadata that comes from a document's front matter. Fields that do not
 // fit beside the other metadata are left out.
-func (k *KB) SetFrontMatter(id string, fields map[string]string) []Event {
-	d := k.Document(id)
+func (ds *Documents) SetFrontMatter(id string, fields map[string]string) []Event {
+	d := ds.get(id)
 	is := d.description()
 	texts, types := make(map[string]string), make(ValueTypes)
 	for key, text := range d.Metadata {

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -40,7 +41,14 @@ type KeptChunks struct {
 // maxKept limits the length of [Generation.Kept].
 const maxKept = 20
 
-// generations holds the generations of a knowledge base.
+// Generations is the part of a [KB] that tracks which generation serves, is being built, or can be rolled back to.
+type Generations struct {
+	owner *identity
+	docs  *Documents
+	state generations
+}
+
+// generations is the stored form of [Generations].
 type generations struct {
 	Serving  Generation  `json:"serving"`
 	Building *Generation `json:"building,omitempty"`
@@ -63,19 +71,19 @@ func (g *generations) isInitial() bool {
 }
 
 // Serving is the generation that searches see.
-func (k *KB) Serving() Generation { return k.generations.Serving }
+func (gs *Generations) Serving() Generation { return gs.state.Serving }
 
 // Building returns the generation that is being built or awaits promotion, or nil.
-func (k *KB) Building() *Generation { return k.generations.Building }
+func (gs *Generations) Building() *Generation { return gs.state.Building }
 
-// FormerGeneration returns the previous generation during its rollback window, or nil.
-func (k *KB) FormerGeneration() *Generation { return k.generations.Former }
+// Former returns the previous generation during its rollback window, or nil.
+func (gs *Generations) Former() *Generation { return gs.state.Former }
 
 // Declined returns the model of a reindex that a user cancelled.
-func (k *KB) Declined() string { return k.generations.Declined }
+func (gs *Generations) Declined() string { return gs.state.Declined }
 
 // UnusedModels are those whose vectors are to be removed.
-func (k *KB) UnusedModels() []string { return k.generations.Unused }
+func (gs *Generations) UnusedModels() []string { return gs.state.Unused }
 
 // hasVectors reports whether semantic search can find the document.
 func (d *Document) hasVectors() bool {
@@ -97,8 +105,8 @@ func (d *Document) UsesAttempt(attempt string) bool {
 }
 
 // Built counts the documents that the generation being built has, and those that it needs.
-func (k *KB) Built() (built, all int) {
-	for d := range k.All {
+func (gs *Generations) Built() (built, all int) {
+	for d := range gs.docs.All {
 		if d.hasVectors() {
 			all++
 			if d.Next != nil {
@@ -109,51 +117,53 @@ func (k *KB) Built() (built, all int) {
 	return built, all
 }
 
+var errNoGeneration = errors.New("no such generation")
+
 func generationError(format string, args ...any) error {
 	return Errorf(CodeFailedPrecondition, ReasonGenerationState, format, args...)
 }
 
 // Rebuild decides to start a reindex, cancelling any in progress. serving is the name of the serving model.
-func (k *KB) Rebuild(next Generation, serving string) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+func (gs *Generations) Rebuild(next Generation, serving string) ([]Event, error) {
+	if err := gs.owner.Exists(); err != nil {
 		return nil, err
 	}
 	var events []Event
-	if b := k.generations.Building; b != nil {
+	if b := gs.state.Building; b != nil {
 		// A model that is held or was rolled back must not be promoted automatically afterwards.
 		events = append(events, &GenerationEnded{ID: b.ID, Declined: b.Hold && next.Model == serving})
 	}
-	next.ID = k.generations.Last + 1
+	next.ID = gs.state.Last + 1
 	return append(events, &GenerationBegun{Generation: next, Serving: serving}), nil
 }
 
 // Replace decides to promote an empty generation immediately. Until documents are reindexed, only
 // keyword search finds them.
-func (k *KB) Replace(next Generation, serving string, until time.Time) ([]Event, error) {
-	events, err := k.Rebuild(next, serving)
+func (gs *Generations) Replace(next Generation, serving string, until time.Time) ([]Event, error) {
+	events, err := gs.Rebuild(next, serving)
 	if err != nil {
 		return nil, err
 	}
-	if f := k.generations.Former; f != nil {
+	if f := gs.state.Former; f != nil {
 		events = append(events, &GenerationEnded{ID: f.ID})
 	}
-	return append(events, &GenerationPromoted{ID: k.generations.Last + 1, Until: until}), nil
+	return append(events, &GenerationPromoted{ID: gs.state.Last + 1, Until: until}), nil
 }
 
-// building returns the generation that is being built.
-func (k *KB) building() (*Generation, error) {
-	if err := k.Exists(); err != nil {
+// requireBuilding returns the generation that is being built.
+func (gs *Generations) requireBuilding() (*Generation, error) {
+	if err := gs.owner.Exists(); err != nil {
 		return nil, err
 	}
-	if k.generations.Building == nil {
+	if gs.state.Building == nil {
 		return nil, generationError("no reindex is in progress")
 	}
-	return k.generations.Building, nil
+	return gs.state.Building, nil
 }
 
 // PauseBuild decides to pause or resume the reindex. It returns no events if nothing changes.
-func (k *KB) PauseBuild(pause bool) ([]Event, error) {
-	b, err := k.building()
+func (gs *Generations) PauseBuild(pause bool) ([]Event, error) {
+	b, err := gs.requireBuilding()
 	switch {
 	case err != nil || b.Paused == pause:
 		return nil, err
@@ -164,8 +174,8 @@ func (k *KB) PauseBuild(pause bool) ([]Event, error) {
 }
 
 // CancelBuild decides to cancel the reindex. declined means that a user requested it.
-func (k *KB) CancelBuild(declined bool) ([]Event, error) {
-	b, err := k.building()
+func (gs *Generations) CancelBuild(declined bool) ([]Event, error) {
+	b, err := gs.requireBuilding()
 	if err != nil {
 		return nil, err
 	}
@@ -174,32 +184,32 @@ func (k *KB) CancelBuild(declined bool) ([]Event, error) {
 
 // Promote decides to serve the new generation and to keep the current one until the given time. An
 // incomplete generation is rejected, unless whole asserts that nothing is lost.
-func (k *KB) Promote(until time.Time, whole bool) ([]Event, error) {
-	b, err := k.building()
+func (gs *Generations) Promote(until time.Time, whole bool) ([]Event, error) {
+	b, err := gs.requireBuilding()
 	if err != nil {
 		return nil, err
 	}
-	if built, all := k.Built(); built < all && !whole {
+	if built, all := gs.Built(); built < all && !whole {
 		return nil, generationError("only %d of %d documents are reindexed; wait for the rest", built, all)
 	}
 	var events []Event
-	if f := k.generations.Former; f != nil {
+	if f := gs.state.Former; f != nil {
 		events = append(events, &GenerationEnded{ID: f.ID})
 	}
 	return append(events, &GenerationPromoted{ID: b.ID, Until: until}), nil
 }
 
 // RollBack decides to serve the previous generation again, cancelling any reindex in progress.
-func (k *KB) RollBack() ([]Event, error) {
-	if err := k.Exists(); err != nil {
+func (gs *Generations) RollBack() ([]Event, error) {
+	if err := gs.owner.Exists(); err != nil {
 		return nil, err
 	}
-	f := k.generations.Former
+	f := gs.state.Former
 	if f == nil {
 		return nil, generationError("there is no previous generation to roll back to")
 	}
 	var events []Event
-	if b := k.generations.Building; b != nil {
+	if b := gs.state.Building; b != nil {
 		events = append(events, &GenerationEnded{ID: b.ID})
 	}
 	return append(events, &GenerationRolledBack{ID: f.ID}), nil
@@ -207,9 +217,9 @@ func (k *KB) RollBack() ([]Event, error) {
 
 // DocumentIsBuilt decides that a document is complete in a generation. It returns [ErrStale] if
 // either has changed since.
-func (k *KB) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
-	d, g := k.Document(e.ID), &k.generations
-	if k.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From || d.Live.Version != e.Live.Version ||
+func (gs *Generations) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
+	d, g := gs.docs.get(e.ID), &gs.state
+	if gs.owner.phase != PhaseActive || !d.hasVectors() || d.Live.Attempt != e.From || d.Live.Version != e.Live.Version ||
 		e.Generation != g.Serving.ID && (g.Building == nil || e.Generation != g.Building.ID || d.Next != nil) {
 		return nil, ErrStale
 	}
@@ -217,21 +227,20 @@ func (k *KB) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
 }
 
 // EndFormer decides to drop the previous generation once its rollback window has passed.
-func (k *KB) EndFormer(now time.Time) []Event {
-	if f := k.generations.Former; k.phase == PhaseActive && f != nil && !f.Until.After(now) {
+func (gs *Generations) EndFormer(now time.Time) []Event {
+	if f := gs.state.Former; gs.owner.phase == PhaseActive && f != nil && !f.Until.After(now) {
 		return []Event{&GenerationEnded{ID: f.ID}}
 	}
 	return nil
 }
 
-// applyGeneration applies a generation event. It returns false for any other event.
-func (k *KB) applyGeneration(at time.Time, e Event) (bool, error) {
-	g := &k.generations
-	wrong := func() (bool, error) { return true, fmt.Errorf("no such generation") }
+// apply folds an event about generations. If rewrite is not nil, it must be applied to all documents.
+func (gs *Generations) apply(at time.Time, e Event) (rewrite func(*Document) *Document, err error) {
+	g := &gs.state
 	switch e := e.(type) {
 	case *GenerationBegun:
 		if g.Building != nil || e.ID <= g.Last {
-			return wrong()
+			return nil, errNoGeneration
 		}
 		next := e.Generation
 		next.Begun = at
@@ -242,37 +251,35 @@ func (k *KB) applyGeneration(at time.Time, e Event) (bool, error) {
 		}
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
 	case *GenerationPaused:
-		return true, g.pause(e.ID, true)
+		return nil, g.pause(e.ID, true)
 	case *GenerationResumed:
-		return true, g.pause(e.ID, false)
+		return nil, g.pause(e.ID, false)
 	case *GenerationPromoted:
 		if g.Building == nil || g.Building.ID != e.ID || g.Former != nil {
-			return wrong()
+			return nil, errNoGeneration
 		}
 		former, serving := g.Serving, *g.Building
 		former.Until = e.Until
 		serving.Promoted, serving.Hold, serving.Paused = at, false, false
 		g.Serving, g.Building, g.Former = serving, nil, &former
-		k.replaceAll((*Document).Promoted)
+		rewrite = (*Document).Promoted
 	case *GenerationRolledBack:
 		if g.Building != nil || g.Former == nil || g.Former.ID != e.ID {
-			return wrong()
+			return nil, errNoGeneration
 		}
 		building, serving := g.Serving, *g.Former
 		building.Hold = true
 		serving.Promoted, serving.Until = at, time.Time{}
 		g.Serving, g.Building, g.Former = serving, &building, nil
-		k.replaceAll(func(d *Document) *Document { return d.RolledBack(building) })
+		rewrite = func(d *Document) *Document { return d.RolledBack(building) }
 	case *GenerationEnded:
-		return true, k.applyEnded(at, e)
+		return gs.applyEnded(at, e)
 	case *StraysCollected:
-		k.applyOrphansCollected(e)
+		gs.applyOrphansCollected(e)
 	case *VectorsCollected:
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
-	default:
-		return false, nil
 	}
-	return true, nil
+	return rewrite, nil
 }
 
 func (g *generations) pause(id int64, pause bool) error {
@@ -285,8 +292,8 @@ func (g *generations) pause(id int64, pause bool) error {
 	return nil
 }
 
-func (k *KB) applyEnded(at time.Time, e *GenerationEnded) error {
-	g := &k.generations
+func (gs *Generations) applyEnded(at time.Time, e *GenerationEnded) (rewrite func(*Document) *Document, err error) {
+	g := &gs.state
 	var gone Generation
 	var of func(*Document) **Live
 	switch {
@@ -295,46 +302,29 @@ func (k *KB) applyEnded(at time.Time, e *GenerationEnded) error {
 	case g.Former != nil && g.Former.ID == e.ID:
 		gone, g.Former, of = *g.Former, nil, func(d *Document) **Live { return &d.Former }
 	default:
-		return fmt.Errorf("generation %d cannot end", e.ID)
+		return nil, fmt.Errorf("generation %d cannot end", e.ID)
 	}
 	if e.Declined && gone.Model != g.Serving.Model {
 		g.Declined = gone.Model
 	}
 	if gone.Vectors != "" {
-		k.markOrphans(at)
+		gs.markOrphans(at)
 	}
 	if !g.uses(gone.Model) && !slices.Contains(g.Unused, gone.Model) {
 		g.Unused = append(slices.Clone(g.Unused), gone.Model)
 	}
-	k.replaceAll(func(d *Document) *Document {
+	return func(d *Document) *Document {
 		if *of(d) == nil {
 			return d
 		}
 		c := d.clone()
 		*of(c) = nil
 		return c
-	})
-	return nil
+	}, nil
 }
 
 func (g *generations) uses(model string) bool {
 	return model == "" || g.Serving.Model == model || g.Building != nil && g.Building.Model == model || g.Former != nil && g.Former.Model == model
-}
-
-// replaceAll replaces each document that is not being deleted with the result of change.
-func (k *KB) replaceAll(change func(*Document) *Document) {
-	for i, d := range k.docs {
-		if d.State == StateDeleting {
-			continue
-		}
-		if c := change(d); c != d {
-			k.docs[i] = c
-			if k.lookup != nil {
-				k.lookup.byID[c.ID] = c
-			}
-			k.account(d, c)
-		}
-	}
 }
 
 // Promoted returns the document as it is after a promotion. A document that the new generation
@@ -398,7 +388,7 @@ func (d *Document) syncGenerations(old *Document) {
 // applyBuilt records a document's content in a generation. The document itself does not change, so
 // its revision stays.
 func (k *KB) applyBuilt(e *DocumentBuilt) error {
-	old, g := k.Document(e.ID), &k.generations
+	old, g := k.Document(e.ID), &k.Generations.state
 	if !old.hasVectors() || old.Live.Attempt != e.From {
 		return fmt.Errorf("document %q has nothing to build from", e.ID)
 	}
@@ -415,8 +405,7 @@ func (k *KB) applyBuilt(e *DocumentBuilt) error {
 	default:
 		return fmt.Errorf("document %q was built for generation %d", e.ID, e.Generation)
 	}
-	k.replace(d)
-	k.account(old, d)
+	k.put(old, d)
 	return nil
 }
 
@@ -429,4 +418,19 @@ func (g *Generation) withKept(id string, why DocumentError) *Generation {
 		next.KeptMore++
 	}
 	return &next
+}
+
+// Searchable returns a non-serving generation, provided that it is complete.
+func (gs *Generations) Searchable(id int64) (Generation, error) {
+	if former := gs.state.Former; former != nil && former.ID == id {
+		return *former, nil
+	}
+	next := gs.state.Building
+	if next == nil || next.ID != id {
+		return Generation{}, generationError("generation %d does not exist; the active generation is %d", id, gs.state.Serving.ID)
+	}
+	if built, all := gs.Built(); built < all {
+		return Generation{}, generationError("generation %d has indexed %d of %d documents; it becomes searchable when the reindex is complete", id, built, all)
+	}
+	return *next, nil
 }

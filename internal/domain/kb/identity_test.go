@@ -69,7 +69,7 @@ func TestADocumentIsItsSource_K1(t *testing.T) {
 			for _, r := range c.there {
 				w.add(r)
 			}
-			before := w.k.Len()
+			before := w.k.Documents.Len()
 			c.then.NewID, c.then.Limits = "new", unlimited
 			a, err := w.k.Add(c.then)
 			if err != nil {
@@ -78,7 +78,7 @@ func TestADocumentIsItsSource_K1(t *testing.T) {
 			w.apply(a.Events...)
 			got := givesExisting
 			switch {
-			case w.k.Len() > before:
+			case w.k.Documents.Len() > before:
 				got = givesNew
 			case !a.Exists:
 				got = givesVersion
@@ -159,9 +159,9 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 		w.apply(a.Events...)
 	}
 	var d *kb.Document
-	for d = range w.k.All {
+	for d = range w.k.Documents.All {
 	}
-	if d.Name != "y" || d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.Equal(end) || d.Version != 1 || w.k.Len() != 1 {
+	if d.Name != "y" || d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.Equal(end) || d.Version != 1 || w.k.Documents.Len() != 1 {
 		t.Errorf("it became %s", image(t, d))
 	}
 	// Other bytes without metadata keep what there is, but no end of their own.
@@ -184,10 +184,10 @@ func TestWhatTheFirstReleaseStoredGoesOn_K1(t *testing.T) {
 			t.Errorf("%s: the page comes from %q", name, d.Origin)
 		}
 	}
-	if got := outcome(t, w, from("file:///a/README.md", "README.md-16af9751", "README.md", bytesOf("1"))); got != givesExisting || w.k.Len() != 2 {
-		t.Errorf("the same folder again: %s, %d documents", got, w.k.Len())
+	if got := outcome(t, w, from("file:///a/README.md", "README.md-16af9751", "README.md", bytesOf("1"))); got != givesExisting || w.k.Documents.Len() != 2 {
+		t.Errorf("the same folder again: %s, %d documents", got, w.k.Documents.Len())
 	}
-	if got := outcome(t, w, from("", "", "", kb.Source{URL: pageURL})); got != givesExisting || w.k.Len() != 2 {
-		t.Errorf("the same page again: %s, %d documents", got, w.k.Len())
+	if got := outcome(t, w, from("", "", "", kb.Source{URL: pageURL})); got != givesExisting || w.k.Documents.Len() != 2 {
+		t.Errorf("the same page again: %s, %d documents", got, w.k.Documents.Len())
 	}
 }

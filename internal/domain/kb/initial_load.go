@@ -18,13 +18,13 @@ func (k *KB) InitialLoad() InitialLoad { return k.initialLoad }
 // trackInitialLoad updates the initial load after each event.
 func (k *KB) trackInitialLoad(at time.Time) {
 	f := &k.initialLoad
-	if f.Done() || k.phase != PhaseActive || len(k.docs) == 0 {
+	if f.Done() || k.phase != PhaseActive || k.Documents.Len() == 0 {
 		return
 	}
 	if f.Began.IsZero() {
 		f.Began = at
 	}
-	if k.importing == "" && k.counts[StateReady] > 0 && k.Pending() == 0 {
+	if k.importing == "" && k.Documents.Count(StateReady) > 0 && k.Documents.Pending() == 0 {
 		f.Ended = at
 	}
 }
@@ -32,7 +32,7 @@ func (k *KB) trackInitialLoad(at time.Time) {
 // assumeInitialLoadDone handles snapshots of the first release, which did not track the initial
 // load. Its start is unknown, so it counts as complete.
 func (k *KB) assumeInitialLoadDone() {
-	if k.initialLoad.Began.IsZero() && len(k.docs) > 0 {
+	if k.initialLoad.Began.IsZero() && k.Documents.Len() > 0 {
 		k.initialLoad = InitialLoad{Began: k.created, Ended: k.created}
 	}
 }
@@ -45,14 +45,14 @@ type Queue struct {
 }
 
 // Queue counts the pending documents.
-func (k *KB) Queue() Queue {
-	if k.phase != PhaseActive {
+func (ds *Documents) Queue() Queue {
+	if ds.owner.phase != PhaseActive {
 		return Queue{} // nothing is processed any more
 	}
-	q := Queue{Again: int64(k.retrying)}
-	q.Waiting = int64(k.counts[StateQueued]) - q.Again
+	q := Queue{Again: int64(ds.retrying)}
+	q.Waiting = int64(ds.counts[StateQueued]) - q.Again
 	for s := StateFetching; s <= StateIndexing; s++ {
-		q.Running += int64(k.counts[s])
+		q.Running += int64(ds.counts[s])
 	}
 	return q
 }

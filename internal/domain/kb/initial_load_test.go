@@ -72,7 +72,7 @@ func TestF1_QueueCountsWhatIsNotDone(t *testing.T) {
 	w := active(t)
 	check := func(want kb.Queue) {
 		t.Helper()
-		if q := w.k.Queue(); q != want {
+		if q := w.k.Documents.Queue(); q != want {
 			t.Errorf("%+v, want %+v", q, want)
 		}
 	}

@@ -154,7 +154,7 @@ func (m *machine) check(*rapid.T) {
 	m.sameDeeply(m.fold())
 	m.sameDeeply(m.restored())
 	m.recount()
-	for d := range m.k.All {
+	for d := range m.k.Documents.All {
 		m.checkDocument(d)
 		m.checkGenerations(d)
 	}
@@ -165,14 +165,14 @@ func (m *machine) check(*rapid.T) {
 // checkExpiry: the next expiry is the earliest of all (I3).
 func (m *machine) checkExpiry() {
 	var next time.Time
-	for d := range m.k.All {
-		at := m.k.Retention().ExpiryOf(d)
+	for d := range m.k.Documents.All {
+		at := m.k.Documents.Retention().ExpiryOf(d)
 		if d.State != kb.StateDeleting && !at.IsZero() && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
 	}
 	for _, k := range []*kb.KB{m.k, m.fold(), m.restored()} {
-		if got := k.NextExpiry(); !got.Equal(next) {
+		if got := k.Documents.NextExpiry(); !got.Equal(next) {
 			m.Fatalf("the next expiry is %s, not %s", got, next)
 		}
 	}
@@ -180,8 +180,8 @@ func (m *machine) checkExpiry() {
 
 // sameDeeply compares the values themselves: what JSON leaves out is state too.
 func (m *machine) sameDeeply(other *kb.KB) {
-	if !reflect.DeepEqual(m.k.Config(), other.Config()) || !reflect.DeepEqual(slices.Collect(m.k.All), slices.Collect(other.All)) {
-		m.Fatalf("state is lost in its stored form (INV12): %s", image(m, slices.Collect(m.k.All)))
+	if !reflect.DeepEqual(m.k.Config(), other.Config()) || !reflect.DeepEqual(slices.Collect(m.k.Documents.All), slices.Collect(other.Documents.All)) {
+		m.Fatalf("state is lost in its stored form (INV12): %s", image(m, slices.Collect(m.k.Documents.All)))
 	}
 }
 
@@ -189,7 +189,7 @@ func (m *machine) recount() {
 	counts, needs := make(map[kb.DocumentState]int), make(map[kb.PendingStage]int)
 	var bytes, chunks int64
 	n, pending := 0, 0
-	for d := range m.k.All {
+	for d := range m.k.Documents.All {
 		n++
 		counts[d.State]++
 		needs[d.PendingStage()]++
@@ -201,18 +201,18 @@ func (m *machine) recount() {
 			chunks += int64(d.Live.Chunks)
 		}
 	}
-	if n != m.k.Len() || bytes != m.k.SourceBytes() || chunks != m.k.Chunks() || pending != m.k.Pending() {
+	if n != m.k.Documents.Len() || bytes != m.k.Documents.SourceBytes() || chunks != m.k.Documents.Chunks() || pending != m.k.Documents.Pending() {
 		m.Fatalf("kept: %d documents %d bytes %d chunks %d pending; counted: %d %d %d %d",
-			m.k.Len(), m.k.SourceBytes(), m.k.Chunks(), m.k.Pending(), n, bytes, chunks, pending)
+			m.k.Documents.Len(), m.k.Documents.SourceBytes(), m.k.Documents.Chunks(), m.k.Documents.Pending(), n, bytes, chunks, pending)
 	}
 	for _, s := range kb.States() {
-		if counts[s] != m.k.Count(s) {
-			m.Fatalf("kept: %d in %s, counted %d", m.k.Count(s), s, counts[s])
+		if counts[s] != m.k.Documents.Count(s) {
+			m.Fatalf("kept: %d in %s, counted %d", m.k.Documents.Count(s), s, counts[s])
 		}
 	}
 	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
-		if needs[n] != m.k.CountInStage(n) {
-			m.Fatalf("kept: %d that lack %d, counted %d", m.k.CountInStage(n), n, needs[n])
+		if needs[n] != m.k.Documents.CountInStage(n) {
+			m.Fatalf("kept: %d that lack %d, counted %d", m.k.Documents.CountInStage(n), n, needs[n])
 		}
 	}
 	if int64(n) > few.DocumentsPerKB || bytes > few.StorageBytes {
@@ -246,7 +246,7 @@ func (m *machine) checkDocument(d *kb.Document) {
 func (m *machine) checkOrigins() {
 	owners := make(map[string]string)
 	bytes := make(map[string]bool)
-	for d := range m.k.All {
+	for d := range m.k.Documents.All {
 		if d.State == kb.StateDeleting {
 			continue
 		}

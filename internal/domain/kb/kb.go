@@ -19,11 +19,18 @@ const (
 	PhaseDeleted // erased, but its journal is not yet
 )
 
-// KB is the state of one knowledge base name: the fold of its events. It is
-// not safe for concurrent use; the documents it hands out are immutable.
+// KB is the state of one knowledge base name: the fold of its events. It is an aggregate of parts that own their
+// fields and rules. KB itself holds identity and settings, routes events, and has the rules that span parts.
+// It is not safe for concurrent use and must not be copied; the documents it hands out are immutable.
 type KB struct {
-	id            string
-	phase         Phase
+	identity
+	Documents   Documents
+	Generations Generations
+	Connectors  Connectors
+	Access      Access
+	Versions    Versions
+	Evaluation  Evaluation
+
 	uid           string
 	name          string
 	descr         string
@@ -33,56 +40,41 @@ type KB struct {
 	labels        map[string]string
 	idle          time.Duration // idle time after which it is deleted; 0 means never
 	idleFrom      time.Time     // when that was set
-	retention     Retention
-	listed        bool  // registered with the tenant
-	revision      int64 // sequence number of the last applied event
+	listed        bool          // registered with the tenant
 	created       time.Time
 	updated       time.Time
 	changed       time.Time // last change to a document
+	initialLoad   InitialLoad
+	importing     string   // hash of the archive, until its import is complete
+	erasure       *Erasure // deletion of the whole knowledge base
+}
 
-	docs     []*Document // by creation
-	lookup   *lookup     // nil while there are few documents
-	counts   [StateDeleting + 1]int32
-	needs    [PendingVectors + 1]int32 // documents per pending stage; the first entry is not maintained
-	bytes    int64                     // total source size of the newest versions, excluding tenant files
-	chunks   int64                     // sum of live chunks
-	retrying int32                     // documents waiting for a retry
-
-	fileBytes  int64             // total size of the tenant files that documents use
-	batches    map[string]*batch // nil until a batch is added
-	members    map[string]int32  // number of members by archive; nil while there are none
-	tombstones []tombstone       // recently deleted documents, for pagination; not in snapshots
-
-	versions       versionRetention
-	formerVersions int64 // retained previous versions
-	formerBytes    int64 // total size of their sources
-
-	initialLoad InitialLoad
-	feedback    []FeedbackMark // by seq
-	tests       *testSet       // nil until there is a question
-	remarks     int64          // events since ContentRevision
-
-	generations generations
-	importing   string       // hash of the archive, until its import is complete
-	firstSeq    int64        // of the event that created this incarnation
-	erasure     *Erasure     // deletion of the whole knowledge base
-	expiring    expiries     // documents by expiry time
-	sites       []*Site      // by id
-	access      *accessState // nil until there is an access rule
-	viewer      *viewer      // nil outside of [KB.As]
+// identity is what the parts of a [KB] know about it.
+type identity struct {
+	id       string
+	phase    Phase
+	revision int64 // sequence number of the last applied event
+	firstSeq int64 // of the event that created this incarnation
 }
 
 // New returns the empty state of a knowledge base name.
-func New(id string) *KB { return &KB{id: id} }
+func New(id string) *KB {
+	k := &KB{identity: identity{id: id}}
+	k.ResetTo(0)
+	return k
+}
+
+// Document returns a document in any state, whoever is reading, or nil. See also [KB.Find].
+func (k *KB) Document(id string) *Document { return k.Documents.get(id) }
 
 // ID is the name within the tenant.
-func (k *KB) ID() string { return k.id }
+func (k *identity) ID() string { return k.id }
 
 // UID is unique over time: a recreated knowledge base has another.
 func (k *KB) UID() string { return k.uid }
 
 // Phase returns the lifecycle state.
-func (k *KB) Phase() Phase { return k.phase }
+func (k *identity) Phase() Phase { return k.phase }
 
 // DisplayName returns the human-readable name.
 func (k *KB) DisplayName() string { return k.name }
@@ -103,7 +95,7 @@ func (k *KB) ConfigVersion() int64 { return k.configVersion }
 func (k *KB) Workspace() string { return WorkspaceOr(k.workspace) }
 
 // Model is the embedding model of the generation that serves, "" if it is that of the first release.
-func (k *KB) Model() string { return k.generations.Serving.Model }
+func (k *KB) Model() string { return k.Generations.state.Serving.Model }
 
 // Importing reports whether an archive is still being read into it.
 func (k *KB) Importing() bool { return k.importing != "" && k.phase == PhaseActive }
@@ -126,7 +118,7 @@ func (k *KB) EndImport(uid string) ([]Event, error) {
 func (k *KB) Listed() bool { return k.listed }
 
 // Revision is the sequence number of the last applied event.
-func (k *KB) Revision() int64 { return k.revision }
+func (k *identity) Revision() int64 { return k.revision }
 
 // CreatedAt is when this incarnation was created.
 func (k *KB) CreatedAt() time.Time { return k.created }
@@ -142,79 +134,17 @@ func (k *KB) ChangedAt() time.Time {
 	return k.updated
 }
 
-// SourceBytes returns the total source size of the newest versions, excluding tenant files.
-func (k *KB) SourceBytes() int64 { return k.bytes }
-
-// FileBytes returns the total source size of the documents created from tenant files.
-func (k *KB) FileBytes() int64 { return k.fileBytes }
-
-// Chunks counts the chunks searches see.
-func (k *KB) Chunks() int64 { return k.chunks }
-
-// Len counts documents, those being deleted included.
-func (k *KB) Len() int { return len(k.docs) }
-
-// Count counts documents in a state.
-func (k *KB) Count(s DocumentState) int { return int(k.counts[s]) }
-
 // Etag changes with every change of name, description or settings.
 func (k *KB) Etag() string { return fmt.Sprintf("%s-%d", k.uid, k.configVersion) }
-
-// Pending counts the documents that are queued or being processed.
-func (k *KB) Pending() int {
-	n := 0
-	for s := StateQueued; s <= StateIndexing; s++ {
-		n += int(k.counts[s])
-	}
-	return n
-}
-
-// All visits every document in order of creation until yield says stop.
-func (k *KB) All(yield func(*Document) bool) {
-	for _, d := range k.docs {
-		if d != nil && !yield(d) { // nil: deleted meanwhile
-			return
-		}
-	}
-}
-
-// After visits the documents created after a sequence number, in order, until
-// yield says stop.
-func (k *KB) After(seq int64, yield func(*Document) bool) {
-	for _, d := range k.docs[k.indexAtSeq(seq+1):] {
-		if !yield(d) {
-			return
-		}
-	}
-}
-
-// Before visits the documents created before a sequence number, the newest first, until
-// yield says stop.
-func (k *KB) Before(seq int64, yield func(*Document) bool) {
-	for _, d := range slices.Backward(k.docs[:k.indexAtSeq(seq)]) {
-		if !yield(d) {
-			return
-		}
-	}
-}
-
-// tombstone keeps the list position of a deleted document.
-type tombstone struct {
-	id  string
-	seq int64 // of its creation
-}
-
-// maxTombstones is the number of deleted entries whose list position is kept.
-const maxTombstones = 1000
 
 // CreatedSeq is the sequence number of a document's creation, also if it was deleted a
 // short time ago; 0 when it is not known.
 func (k *KB) CreatedSeq(id string) int64 {
-	if d := k.Document(id); d != nil && !k.Hides(d) {
+	if d := k.Document(id); d != nil && !k.Access.Hides(d) {
 		return d.CreatedSeq
 	}
-	for _, g := range slices.Backward(k.tombstones) {
-		if g.id == id && k.HistoryFilter()(id, g.seq) {
+	for _, g := range slices.Backward(k.Documents.tombstones) {
+		if g.id == id && k.Access.HistoryFilter()(id, g.seq) {
 			return g.seq
 		}
 	}
@@ -247,34 +177,33 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		err = k.applyErasing(e)
 	case *Deleted:
 		uid, first, erasure := k.uid, k.firstSeq, k.erasure
-		k.clear()
+		k.ResetTo(k.revision)
 		k.phase, k.uid, k.firstSeq, k.erasure = PhaseDeleted, uid, first, erasure
 	case *VersionsExpired:
-		k.applyVersionsExpired(at)
+		k.replaceAll(k.Versions.applyExpired(at))
 	case *AccessRuleSet:
-		k.applyNamedRule(seq, e.Rule.id(), e.Rule)
+		k.Access.applyNamedRule(seq, e.Rule.id(), e.Rule)
 	case *AccessRuleDeleted:
-		k.applyNamedRule(seq, e.ID, nil)
-	case *FeedbackGiven:
-		k.applyFeedback(seq, e)
-	case *TestQuestionsChanged:
-		k.tests = k.testSet().changed(e)
-	case *TestRunRecorded:
-		k.tests = k.testSet().withRun(TestRunMark{e.TestRun, seq, at})
+		k.Access.applyNamedRule(seq, e.ID, nil)
+	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
+		k.Evaluation.apply(seq, at, e)
 	case *SiteSet, *SiteRemoved, *SiteRunBegun, *SiteRunEnded:
-		k.applySite(at, e)
-	default:
-		var mine bool
-		if mine, err = k.applyGeneration(at, e); !mine {
-			k.changed = at
-			err = k.applyDocument(seq, at, e)
+		k.Connectors.apply(at, e)
+	case *GenerationBegun, *GenerationPaused, *GenerationResumed, *GenerationPromoted, *GenerationRolledBack, *GenerationEnded,
+		*StraysCollected, *VectorsCollected:
+		var rewrite func(*Document) *Document
+		if rewrite, err = k.Generations.apply(at, e); rewrite != nil {
+			k.replaceAll(rewrite)
 		}
+	default:
+		k.changed = at
+		err = k.applyDocument(seq, at, e)
 	}
 	if err != nil {
 		return fmt.Errorf("kb: apply event %d (%s): %w", seq, e.Type(), err)
 	}
 	k.trackInitialLoad(at)
-	k.countRemarks(e)
+	k.Evaluation.countRemarks(e)
 	k.revision = seq
 	return nil
 }
@@ -283,11 +212,11 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 	if k.phase == PhaseActive || k.phase == PhaseDeleting {
 		return fmt.Errorf("created in phase %d", k.phase)
 	}
-	k.clear()
+	k.ResetTo(k.revision)
 	k.phase, k.uid, k.name, k.descr = PhaseActive, e.UID, e.DisplayName, e.Description
 	k.config, k.configVersion, k.created, k.updated = e.Config, 1, at, at
-	k.retention, k.firstSeq, k.importing, k.generations = e.Retention, seq, e.Importing, firstGeneration(e.Model, e.Vectors)
-	k.versions = versionRetention{For: e.KeepVersions, Oldest: seq}
+	k.Documents.retention, k.firstSeq, k.importing, k.Generations.state = e.Retention, seq, e.Importing, firstGeneration(e.Model, e.Vectors)
+	k.Versions.retention = versionRetention{For: e.KeepVersions, Oldest: seq}
 	k.labels = cloneOrNil(e.Labels)
 	k.setIdle(e.Idle, at)
 	return nil
@@ -295,30 +224,27 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 
 func (k *KB) applyUpdated(e *Updated, at time.Time) {
 	k.name, k.descr, k.config, k.configVersion, k.updated = e.DisplayName, e.Description, e.Config, e.ConfigVersion, at
-	k.versions.For = e.KeepVersions
+	k.Versions.retention.For = e.KeepVersions
 	k.labels = cloneOrNil(e.Labels)
 	k.setIdle(e.Idle, at)
 	if e.Model != "" {
-		k.generations.Serving.Model = e.Model
+		k.Generations.state.Serving.Model = e.Model
 	}
-	if k.retention != e.Retention {
-		k.retention = e.Retention
-		k.reschedule()
-	}
+	k.Documents.setRetention(e.Retention)
 }
-
-// clear forgets everything but the name and the revision.
-func (k *KB) clear() {
-	*k = KB{id: k.id, revision: k.revision}
-}
-
-// Reset forgets everything but the name and the revision.
-func (k *KB) Reset() { k.clear() }
 
 // ResetTo makes this the state of an erased name: nothing but its revision.
 func (k *KB) ResetTo(revision int64) {
-	k.clear()
-	k.revision = revision
+	owner, docs := &k.identity, &k.Documents
+	*k = KB{
+		identity:    identity{id: k.id, revision: revision},
+		Documents:   Documents{owner: owner},
+		Generations: Generations{owner: owner, docs: docs},
+		Connectors:  Connectors{owner: owner, docs: docs},
+		Access:      Access{owner: owner, docs: docs},
+		Versions:    Versions{owner: owner},
+		Evaluation:  Evaluation{owner: owner, access: &k.Access},
+	}
 }
 
 // RestoreMarker is [Created.Importing] of a knowledge base that is being restored from a backup.
@@ -326,3 +252,9 @@ const RestoreMarker = "backup"
 
 // Restoring reports whether the journal ends within a restore from a backup.
 func (k *KB) Restoring() bool { return k.Importing() && k.importing == RestoreMarker }
+
+// FirstRevision returns the revision that created this incarnation.
+func (k *KB) FirstRevision() int64 { return max(1, k.firstSeq) }
+
+// StoredBytes is what the knowledge base takes of its tenant's storage.
+func (k *KB) StoredBytes() int64 { return k.Documents.bytes + k.Versions.bytes }

@@ -92,7 +92,7 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		refused(t, err, kb.CodeResourceExhausted, kb.ReasonStorageLimit)
 		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 9}, Limits: limits})
 		w.add(kb.AddRequest{ID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
-		if got := w.k.SourceBytes(); got != limits.StorageBytes {
+		if got := w.k.Documents.SourceBytes(); got != limits.StorageBytes {
 			t.Errorf("%s: holds %d bytes of %d", tier, got, limits.StorageBytes)
 		}
 	}

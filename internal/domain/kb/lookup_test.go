@@ -34,10 +34,10 @@ func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 			want := func(hash, url string, ids int) {
 				t.Helper()
 				for name, k := range map[string]*kb.KB{"as it is": w.k, "folded": w.fold(), "restored": w.restored()} {
-					if h, u := ask(k, same), ask(k, page); h != hash || u != url || k.Len() != ids {
-						t.Errorf("%s: %q has the bytes, %q the page, %d documents", name, h, u, k.Len())
+					if h, u := ask(k, same), ask(k, page); h != hash || u != url || k.Documents.Len() != ids {
+						t.Errorf("%s: %q has the bytes, %q the page, %d documents", name, h, u, k.Documents.Len())
 					}
-					all := slices.Collect(k.All)
+					all := slices.Collect(k.Documents.All)
 					if len(all) != ids || !slices.IsSortedFunc(all, func(a, b *kb.Document) int { return int(a.CreatedSeq - b.CreatedSeq) }) {
 						t.Errorf("%s: %d documents, or out of order", name, len(all))
 					}

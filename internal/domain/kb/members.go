@@ -34,19 +34,19 @@ func ArchiveOf(origin string) string {
 }
 
 // countMember adds a document to the count of its archive's members, or subtracts it.
-func (k *KB) countMember(d *Document, by int32) {
+func (ds *Documents) countMember(d *Document, by int32) {
 	archive := d.Archive()
 	if archive == "" || d.State == StateDeleting {
 		return
 	}
-	if k.members == nil {
-		k.members = make(map[string]int32)
+	if ds.members == nil {
+		ds.members = make(map[string]int32)
 	}
-	if k.members[archive] += by; k.members[archive] == 0 {
-		delete(k.members, archive)
+	if ds.members[archive] += by; ds.members[archive] == 0 {
+		delete(ds.members, archive)
 	}
-	if len(k.members) == 0 {
-		k.members = nil
+	if len(ds.members) == 0 {
+		ds.members = nil
 	}
 }
 
@@ -61,7 +61,7 @@ type Member struct {
 // archive's access rule, expiry, date, chunking and batch, and new ones its metadata. complete fills in what all
 // additions need. Errors are [ErrStale], an [*AllotmentShortfall], or an [*Error] that fails the archive.
 func (k *KB) AddMembers(id string, version int64, attempt string, members []Member, complete func(AddRequest) AddRequest) ([]Event, error) {
-	archive, err := k.currentRun(id, version, attempt, StateReadyEmpty)
+	archive, err := k.Documents.currentRun(id, version, attempt, StateReadyEmpty)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 		if r.Format < FormatThird { // earlier releases would not apply the archive's deletion and rule to its members
 			return nil, UpgradeUnfinished()
 		}
-		if d := k.fromOrigin(r.Origin); d == nil {
+		if d := k.Documents.fromOrigin(r.Origin); d == nil {
 			r.Name, r.Metadata, r.Types = m.Path, archive.Metadata, archive.Types
 		} else if !replaced && d.Source.SHA256 == m.Source.SHA256 { // reprocessed or imported: the member keeps its settings
 			r.Access, r.ExpireAt, r.Date, r.Chunking = nil, time.Time{}, time.Time{}, d.Chunking
@@ -98,12 +98,12 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 
 // DropMembers decides the deletion of the members that the indexed version of a document does not have.
 // paths is empty for a version that is no archive.
-func (k *KB) DropMembers(id string, paths map[string]bool) (events []Event) {
-	if k.members[id] == 0 {
+func (ds *Documents) DropMembers(id string, paths map[string]bool) (events []Event) {
+	if ds.members[id] == 0 {
 		return nil
 	}
 	prefix := MemberOrigin(id, "")
-	for _, d := range k.docs {
+	for d := range ds.All {
 		if path, ok := strings.CutPrefix(d.Origin, prefix); ok && !paths[path] && d.State != StateDeleting && d.ID != id {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID})
 		}
@@ -143,19 +143,19 @@ func changesOf(events []Event) map[string]documentChange {
 // WithMembers returns the events followed by their consequences for the members of archives. Members are
 // deleted with their archive, and follow changes of its metadata and expiry. They follow a change of its
 // access rule unless they have a rule of their own.
-func (k *KB) WithMembers(events []Event) []Event {
+func (ds *Documents) WithMembers(events []Event) []Event {
 	affected := false
 	for _, e := range events {
-		affected = affected || k.members[Subject(e)] > 0
+		affected = affected || ds.members[Subject(e)] > 0
 	}
 	if !affected {
 		return events
 	}
 	changes := changesOf(events)
 	events = events[:len(events):len(events)]
-	for _, d := range k.docs {
+	for d := range ds.All {
 		change, changed := changes[d.Archive()]
-		archive, own := k.Document(d.Archive()), changes[d.ID]
+		archive, own := ds.get(d.Archive()), changes[d.ID]
 		if !changed || archive == nil || d.State == StateDeleting || own.deleted != nil {
 			continue
 		}

@@ -28,12 +28,14 @@ func (f ruleFixture) expand(edit func(*AddRequest), paths ...string) error {
 	return err
 }
 
-func (f ruleFixture) cascade(events []Event, err error) { f.apply(f.WithMembers(events), err) }
+func (f ruleFixture) cascade(events []Event, err error) {
+	f.apply(f.Documents.WithMembers(events), err)
+}
 
 func (f ruleFixture) wantDocuments(want string) {
 	f.Helper()
 	var got []string
-	for d := range f.All {
+	for d := range f.Documents.All {
 		if d.State != StateDeleting {
 			got = append(got, fmt.Sprint(d.ID, ":", d.Rule, ":", d.Metadata))
 		}
@@ -46,7 +48,7 @@ func (f ruleFixture) wantDocuments(want string) {
 func TestMembersFollowTheirArchive_K4_INV17(t *testing.T) {
 	f := newRuleFixture(t)
 	for _, id := range []string{"staff", "board", "own"} {
-		f.apply(f.SetAccessRule(mustRule(t, id, nil, []string{"group:" + id})))
+		f.apply(f.Access.SetRule(mustRule(t, id, nil, []string{"group:" + id})))
 	}
 	r := ruleRequest("export", &AccessRule{ID: "staff"})
 	r.Metadata = map[string]string{"team": "a", "old": "x"}
@@ -54,7 +56,7 @@ func TestMembersFollowTheirArchive_K4_INV17(t *testing.T) {
 	f.apply(a.Events, err)
 	f.add("c", nil) // has the id that a member would get
 	f.apply(nil, f.expand(nil, "a", "b", "c"))
-	f.apply(f.DropMembers("export", map[string]bool{"a": true, "b": true}), nil)
+	f.apply(f.Documents.DropMembers("export", map[string]bool{"a": true, "b": true}), nil)
 	f.wantDocuments("export:staff:map[old:x team:a] c::map[] a:staff:map[old:x team:a] b:staff:map[old:x team:a]")
 
 	f.cascade(f.EditMetadata("b", MetadataEdit{Set: map[string]string{"note": "n"}}))
@@ -65,8 +67,8 @@ func TestMembersFollowTheirArchive_K4_INV17(t *testing.T) {
 
 	events, _, err := f.DeleteDocuments([]string{"a", "export"})
 	f.cascade(events, err)
-	if f.wantDocuments("c::map[]"); f.members != nil {
-		t.Errorf("members are still counted: %v", f.members)
+	if f.wantDocuments("c::map[]"); f.Documents.members != nil {
+		t.Errorf("members are still counted: %v", f.Documents.members)
 	}
 }
 
@@ -97,9 +99,9 @@ func TestAnImportAcceptsAMemberThatItsArchiveHasAdded_K4(t *testing.T) {
 func TestFrontMatterIsMetadataUnderItsOwnKeys_K4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.add("a", nil)
-	f.apply(f.SetFrontMatter("a", map[string]string{"team": "x", "tags": "y"}), nil)
+	f.apply(f.Documents.SetFrontMatter("a", map[string]string{"team": "x", "tags": "y"}), nil)
 	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}, Description: Description{Metadata: map[string]string{"team": "a"}}}))
 	f.wantDocuments("a::map[front_matter.tags:y front_matter.team:x team:a]")
-	f.apply(f.SetFrontMatter("a", map[string]string{"tags": "z"}), nil)
+	f.apply(f.Documents.SetFrontMatter("a", map[string]string{"tags": "z"}), nil)
 	f.wantDocuments("a::map[front_matter.tags:z team:a]")
 }

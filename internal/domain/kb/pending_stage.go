@@ -10,7 +10,7 @@ const (
 	PendingKeywordIndex                     // not yet in the keyword index
 	PendingReplacement                      // chunked, but the previous version serves until the vectors exist
 	PendingVectors                          // available to keyword search only
-	PendingReindex                          // complete, but missing from the generation being built; see [KB.Building]
+	PendingReindex                          // complete, but missing from the generation being built; see [Generations.Building]
 )
 
 // PendingStage returns the pending stage of the newest version. It accepts a nil document.
@@ -33,4 +33,4 @@ func (d *Document) StageAfterChunking() PendingStage {
 }
 
 // CountInStage counts the documents in a pending stage. The count of non-pending documents is not maintained.
-func (k *KB) CountInStage(n PendingStage) int { return int(k.needs[n]) }
+func (ds *Documents) CountInStage(n PendingStage) int { return int(ds.needs[n]) }

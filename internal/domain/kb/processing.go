@@ -61,9 +61,9 @@ func (p RetryPolicy) Delay(failures int, jitter float64) time.Duration {
 
 // Start decides the next run of a pending document. A run goes on where the
 // durable work ends: with chunks written it embeds, with bytes stored it parses.
-func (k *KB) Start(id, attempt string) ([]Event, error) {
-	d := k.Document(id)
-	if k.phase != PhaseActive || d == nil || !d.State.Pending() {
+func (ds *Documents) Start(id, attempt string) ([]Event, error) {
+	d := ds.get(id)
+	if ds.owner.phase != PhaseActive || d == nil || !d.State.Pending() {
 		return nil, ErrStale
 	}
 	if d.Running && d.Crashes+1 >= MaxCrashes {
@@ -99,9 +99,9 @@ func stageOf(s DocumentState) string {
 
 // currentRun returns the document if (version, attempt) is its active run and it may move to state
 // to. A paused or failed run is not active, although its attempt may be resumed.
-func (k *KB) currentRun(id string, version int64, attempt string, to DocumentState) (*Document, error) {
-	d := k.Document(id)
-	if k.phase != PhaseActive || d == nil || !d.Running || d.Version != version || d.Attempt != attempt || !CanMove(d.State, to) {
+func (ds *Documents) currentRun(id string, version int64, attempt string, to DocumentState) (*Document, error) {
+	d := ds.get(id)
+	if ds.owner.phase != PhaseActive || d == nil || !d.Running || d.Version != version || d.Attempt != attempt || !CanMove(d.State, to) {
 		return nil, ErrStale
 	}
 	return d, nil
@@ -109,8 +109,8 @@ func (k *KB) currentRun(id string, version int64, attempt string, to DocumentSta
 
 // Fetched decides the outcome of fetching a URL. The content may be unchanged from the previous
 // version, or may duplicate another document.
-func (k *KB) Fetched(id string, version int64, attempt string, source Source, mediaType, name string) ([]Event, error) {
-	d, err := k.currentRun(id, version, attempt, StateParsing)
+func (ds *Documents) Fetched(id string, version int64, attempt string, source Source, mediaType, name string) ([]Event, error) {
+	d, err := ds.currentRun(id, version, attempt, StateParsing)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (k *KB) Fetched(id string, version int64, attempt string, source Source, me
 		return d.unchangedEvents(source, mediaType), nil
 	}
 	if d.OnDuplicate == DuplicateFail {
-		if other := k.otherWith(source.SHA256, id); other != nil {
+		if other := ds.otherWith(source.SHA256, id); other != nil {
 			return []Event{&DocumentFailed{ID: id, Version: version, Error: DocumentError{
 				Reason: ReasonDuplicate, Stage: "fetch", Message: "document " + other.ID + " has the same content",
 			}}}, nil
@@ -138,8 +138,8 @@ func (k *KB) Fetched(id string, version int64, attempt string, source Source, me
 }
 
 // otherWith returns another document than id with these bytes, nil when there is none.
-func (k *KB) otherWith(hash, id string) (other *Document) {
-	k.withBytes(hash, func(d *Document) bool {
+func (ds *Documents) otherWith(hash, id string) (other *Document) {
+	ds.withBytes(hash, func(d *Document) bool {
 		if d.ID != id {
 			other = d
 		}
@@ -149,16 +149,16 @@ func (k *KB) otherWith(hash, id string) (other *Document) {
 }
 
 // ChunksWritten decides that an attempt's chunks are durable.
-func (k *KB) ChunksWritten(id string, version int64, attempt string, chunks int, model string, c Content) ([]Event, error) {
-	if _, err := k.currentRun(id, version, attempt, StateEmbedding); err != nil {
+func (ds *Documents) ChunksWritten(id string, version int64, attempt string, chunks int, model string, c Content) ([]Event, error) {
+	if _, err := ds.currentRun(id, version, attempt, StateEmbedding); err != nil {
 		return nil, err
 	}
 	return []Event{&DocumentChunked{ID: id, Version: version, Attempt: attempt, Chunks: chunks, Model: model, Content: c}}, nil
 }
 
 // IndexWritten decides that an attempt is complete. Every chunk must be embedded.
-func (k *KB) IndexWritten(id string, version int64, attempt string, chunks, embedded int, model string, c Content) ([]Event, error) {
-	d, err := k.currentRun(id, version, attempt, StateReady)
+func (ds *Documents) IndexWritten(id string, version int64, attempt string, chunks, embedded int, model string, c Content) ([]Event, error) {
+	d, err := ds.currentRun(id, version, attempt, StateReady)
 	if err != nil {
 		return nil, err
 	}
@@ -171,24 +171,24 @@ func (k *KB) IndexWritten(id string, version int64, attempt string, chunks, embe
 
 // RunFailed decides whether a failed run is retried or fails the version. wait is the dependency's
 // Retry-After, or 0.
-func (k *KB) RunFailed(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
+func (ds *Documents) RunFailed(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy,
 ) ([]Event, error) {
-	return k.runEnded(id, version, attempt, cause, wait, now, jitter, p, false)
+	return ds.runEnded(id, version, attempt, cause, wait, now, jitter, p, false)
 }
 
-// RunInterrupted is [KB.RunFailed] for a run that committed some work, which resets the failure
+// RunInterrupted is [Documents.RunFailed] for a run that committed some work, which resets the failure
 // count. A long document must not fail from intermittent embedding errors while it makes progress.
-func (k *KB) RunInterrupted(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
+func (ds *Documents) RunInterrupted(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy,
 ) ([]Event, error) {
-	return k.runEnded(id, version, attempt, cause, wait, now, jitter, p, true)
+	return ds.runEnded(id, version, attempt, cause, wait, now, jitter, p, true)
 }
 
-func (k *KB) runEnded(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
+func (ds *Documents) runEnded(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy, progressed bool,
 ) ([]Event, error) {
-	d, err := k.currentRun(id, version, attempt, StateFailed)
+	d, err := ds.currentRun(id, version, attempt, StateFailed)
 	if err != nil {
 		return nil, err
 	}
@@ -204,9 +204,9 @@ func (k *KB) runEnded(id string, version int64, attempt string, cause DocumentEr
 }
 
 // Pause decides the orderly stop of all runs, so that they do not count as crashes.
-func (k *KB) Pause() []Event {
+func (ds *Documents) Pause() []Event {
 	var events []Event
-	for d := range k.All {
+	for d := range ds.All {
 		if d.Running {
 			events = append(events, &DocumentPaused{ID: d.ID, Version: d.Version})
 		}

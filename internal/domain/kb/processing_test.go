@@ -39,7 +39,7 @@ func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 	var waited time.Duration
 	for n := 1; ; n++ {
 		d := w.start("a")
-		w.do(w.k.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Reason: "RATE", Retryable: true}, 0, w.now, 0, p))
+		w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Reason: "RATE", Retryable: true}, 0, w.now, 0, p))
 		if d = w.k.Document("a"); d.State == kb.StateFailed {
 			if n != p.Attempts || d.Error.Reason != "RATE" || d.Runs != p.Attempts {
 				t.Errorf("failed after run %d of %d with %+v", n, p.Attempts, d.Error)
@@ -64,7 +64,7 @@ func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 		w := active(t)
 		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
 		d := w.start("a")
-		events, err := w.k.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Retryable: true}, wait, w.now, 0, p)
+		events, err := w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Retryable: true}, wait, w.now, 0, p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,15 +83,15 @@ func TestFailuresAfterProgressDoNotAddUp_C4(t *testing.T) {
 	cause := kb.DocumentError{Reason: "RATE", Retryable: true}
 	for range 20 {
 		d, failed := w.start("a"), w.now
-		w.do(w.k.RunInterrupted("a", d.Version, d.Attempt, cause, 0, failed, 0, p))
+		w.do(w.k.Documents.RunInterrupted("a", d.Version, d.Attempt, cause, 0, failed, 0, p))
 		if got := w.k.Document("a"); got.State != kb.StateQueued || got.RetryAt.Sub(failed) != time.Second {
 			t.Fatalf("after progress: %s, again at %v", got.State, got.RetryAt)
 		}
 	}
 	d := w.start("a")
-	w.do(w.k.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p))
+	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p))
 	d = w.start("a")
-	w.do(w.k.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p))
+	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p))
 	if got := w.k.Document("a"); got.State != kb.StateFailed || got.Runs != 22 {
 		t.Errorf("after failures in a row: %s after %d runs", got.State, got.Runs)
 	}
@@ -109,19 +109,19 @@ func TestAnErrorThatWillNotPassEndsTheVersionAtOnce_C4(t *testing.T) {
 func reports(w *world) map[string]func(id string, version int64, attempt string) error {
 	return map[string]func(string, int64, string) error{
 		"fetched": func(id string, v int64, a string) error {
-			_, err := w.k.Fetched(id, v, a, kb.Source{Blob: "b", SHA256: "s"}, "", "")
+			_, err := w.k.Documents.Fetched(id, v, a, kb.Source{Blob: "b", SHA256: "s"}, "", "")
 			return err
 		},
 		"chunks": func(id string, v int64, a string) error {
-			_, err := w.k.ChunksWritten(id, v, a, 1, "m", kb.Content{})
+			_, err := w.k.Documents.ChunksWritten(id, v, a, 1, "m", kb.Content{})
 			return err
 		},
 		"index": func(id string, v int64, a string) error {
-			_, err := w.k.IndexWritten(id, v, a, 3, 3, "m", kb.Content{})
+			_, err := w.k.Documents.IndexWritten(id, v, a, 3, 3, "m", kb.Content{})
 			return err
 		},
 		"failed": func(id string, v int64, a string) error {
-			_, err := w.k.RunFailed(id, v, a, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience)
+			_, err := w.k.Documents.RunFailed(id, v, a, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience)
 			return err
 		},
 	}
@@ -130,19 +130,19 @@ func reports(w *world) map[string]func(id string, version int64, attempt string)
 func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 	// Each end takes a running document away from the run that goes on reporting.
 	ends := map[string]func(w *world, d *kb.Document){
-		"paused": func(w *world, _ *kb.Document) { w.apply(w.k.Pause()...) },
+		"paused": func(w *world, _ *kb.Document) { w.apply(w.k.Documents.Pause()...) },
 		"failed": func(w *world, d *kb.Document) {
-			w.do(w.k.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{}, 0, w.now, 0, patience))
+			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{}, 0, w.now, 0, patience))
 		},
 		"waiting for a retry": func(w *world, d *kb.Document) {
-			w.do(w.k.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience))
+			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience))
 		},
 		"cancelled":  func(w *world, d *kb.Document) { w.do(w.k.Cancel(d.ID)) },
 		"deleted":    func(w *world, d *kb.Document) { w.do(w.k.DeleteDocument(d.ID)) },
 		"superseded": func(w *world, d *kb.Document) { w.add(kb.AddRequest{ID: d.ID, Source: inline(w, "y")}) },
 		"taken over": func(w *world, d *kb.Document) { w.start(d.ID) },
 		"indexed": func(w *world, d *kb.Document) {
-			w.do(w.k.IndexWritten(d.ID, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
+			w.do(w.k.Documents.IndexWritten(d.ID, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
 		},
 		"base fenced": func(w *world, _ *kb.Document) { w.do(w.k.Delete("")) },
 		"base erased": func(w *world, _ *kb.Document) { w.do(w.k.Delete("")); w.erase() },
@@ -179,33 +179,33 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 		t.Fatalf("a URL starts at %s", d.State)
 	}
 	first := d.Attempt
-	w.do(w.k.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "b", Size: 9, SHA256: "s"}, "text/html", "Page"))
+	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "b", Size: 9, SHA256: "s"}, "text/html", "Page"))
 	if d = w.start("page"); d.State != kb.StateParsing || d.Attempt == first || d.Crashes != 1 || d.MediaType != "text/html" || d.Name != "Page" {
 		t.Fatalf("after a crash with the bytes stored: %s", image(t, d))
 	}
-	w.do(w.k.ChunksWritten("page", d.Version, d.Attempt, 0, "m", kb.Content{}))
+	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 0, "m", kb.Content{}))
 	if d = w.start("page"); d.State != kb.StateParsing || d.Crashes != 2 || d.Model != "" {
 		t.Fatalf("after a crash with no chunks: %s", image(t, d))
 	}
-	w.do(w.k.ChunksWritten("page", d.Version, d.Attempt, 2, "m", kb.Content{}))
+	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 2, "m", kb.Content{}))
 	written := d.Attempt
-	if d = w.k.Document("page"); d.Live == nil || d.Live.Attempt != written || d.Live.Embedded || w.k.Chunks() != 2 {
+	if d = w.k.Document("page"); d.Live == nil || d.Live.Attempt != written || d.Live.Embedded || w.k.Documents.Chunks() != 2 {
 		t.Fatalf("written chunks are not found by keywords: %s", image(t, d))
 	}
-	w.apply(w.k.Pause()...)
+	w.apply(w.k.Documents.Pause()...)
 	if d = w.start("page"); d.State != kb.StateEmbedding || d.Attempt != written || d.Crashes != 2 || d.Chunked != 2 {
 		t.Fatalf("after a pause with the chunks written: %s", image(t, d))
 	}
-	if _, err := w.k.IndexWritten("page", d.Version, d.Attempt, 2, 1, "m", kb.Content{}); !kb.Is(err, kb.ReasonInternal) {
+	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 1, "m", kb.Content{}); !kb.Is(err, kb.ReasonInternal) {
 		t.Errorf("committed with one of two embeddings: %v", err)
 	}
-	if _, err := w.k.IndexWritten("page", d.Version, d.Attempt, 1, 1, "m", kb.Content{}); !kb.Is(err, kb.ReasonInternal) {
+	if _, err := w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 1, 1, "m", kb.Content{}); !kb.Is(err, kb.ReasonInternal) {
 		t.Errorf("committed one of two written chunks: %v", err)
 	}
-	if _, err := w.k.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "c"}, "", ""); !errors.Is(err, kb.ErrStale) {
+	if _, err := w.k.Documents.Fetched("page", d.Version, d.Attempt, kb.Source{Blob: "c"}, "", ""); !errors.Is(err, kb.ErrStale) {
 		t.Errorf("went back from EMBEDDING to PARSING: %v", err)
 	}
-	w.do(w.k.IndexWritten("page", d.Version, d.Attempt, 2, 2, "m", kb.Content{}))
+	w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 2, "m", kb.Content{}))
 }
 
 func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *testing.T) {
@@ -216,7 +216,7 @@ func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *t
 			t.Fatalf("run %d: %s", run, image(t, d))
 		}
 	}
-	w.do(w.k.Start("bomb", "one too many"))
+	w.do(w.k.Documents.Start("bomb", "one too many"))
 	d := w.k.Document("bomb")
 	if d.State != kb.StateFailed || d.Error.Reason != kb.ReasonQuarantined || d.Error.Stage != "parse" || d.Runs != kb.MaxCrashes {
 		t.Fatalf("after %d crashes: %s", kb.MaxCrashes, image(t, d))
@@ -227,7 +227,7 @@ func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *t
 	}
 	// Orderly stops are no crashes, however many.
 	for range 3 * kb.MaxCrashes {
-		w.apply(w.k.Pause()...)
+		w.apply(w.k.Documents.Pause()...)
 		d = w.start("bomb")
 	}
 	if d.Crashes != 0 || d.State != kb.StateParsing {
@@ -244,9 +244,9 @@ func TestGarbageIsWhatTheNextVersionReplaced_C4(t *testing.T) {
 	if g := kb.GarbageBetween(one, two); len(g.Attempts)+len(g.Blobs) != 0 {
 		t.Errorf("while searches see the former version: %v", g)
 	}
-	w.do(w.k.ChunksWritten("a", two.Version, two.Attempt, 1, "m", kb.Content{}))
+	w.do(w.k.Documents.ChunksWritten("a", two.Version, two.Attempt, 1, "m", kb.Content{}))
 	before := w.k.Document("a")
-	w.do(w.k.IndexWritten("a", two.Version, two.Attempt, 1, 1, "m", kb.Content{}))
+	w.do(w.k.Documents.IndexWritten("a", two.Version, two.Attempt, 1, 1, "m", kb.Content{}))
 	g := kb.GarbageBetween(before, w.k.Document("a"))
 	if len(g.Attempts) != 1 || g.Attempts[0] != one.Attempt || len(g.Blobs) != 1 || g.Blobs[0] != one.Source.Blob {
 		t.Errorf("after the new version is whole: %v", g)

@@ -16,15 +16,15 @@ func pageIn(w *world, state kb.DocumentState, content string) *kb.Document {
 	if state == kb.StateFetching {
 		return d
 	}
-	w.do(w.k.Fetched("page", d.Version, d.Attempt, inline(w, content), "text/html", "page"))
+	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, inline(w, content), "text/html", "page"))
 	if state >= kb.StateEmbedding {
-		w.do(w.k.ChunksWritten("page", d.Version, d.Attempt, 3, "m", kb.Content{}))
+		w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 3, "m", kb.Content{}))
 	}
 	switch state {
 	case kb.StateReady:
-		w.do(w.k.IndexWritten("page", d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
+		w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(w.k.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry()))
+		w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry()))
 	}
 	return w.k.Document("page")
 }
@@ -37,7 +37,7 @@ func fetchAgain(w *world, content string, dup kb.OnDuplicate) *kb.Document {
 	if d.State != kb.StateFetching {
 		w.Fatalf("the next version starts at %s", d.State)
 	}
-	w.do(w.k.Fetched("page", d.Version, d.Attempt, inline(w, content), "text/html", "page"))
+	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, inline(w, content), "text/html", "page"))
 	return w.k.Document("page")
 }
 
@@ -84,7 +84,7 @@ func TestASiteThatWasAwayCostsNoProcessing_K1(t *testing.T) {
 	ready := pageIn(w, kb.StateReady, "x")
 	w.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})
 	d := w.start("page")
-	w.do(w.k.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "HTTP_STATUS"}, 0, w.now, 0, kb.DefaultRetry()))
+	w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "HTTP_STATUS"}, 0, w.now, 0, kb.DefaultRetry()))
 	if d = w.k.Document("page"); d.State != kb.StateFailed || d.Live != ready.Live || d.Source.Blob != ready.Source.Blob {
 		t.Fatalf("while it is away: %s", image(t, d))
 	}

@@ -82,39 +82,46 @@ func (r Retention) ExpiredAt(d *Document, now time.Time) bool {
 }
 
 // Retention is how long documents are kept.
-func (k *KB) Retention() Retention { return k.retention }
+func (ds *Documents) Retention() Retention { return ds.retention }
+
+func (ds *Documents) setRetention(r Retention) {
+	if ds.retention != r {
+		ds.retention = r
+		ds.reschedule()
+	}
+}
 
 // Expired reports whether the document has expired.
-func (k *KB) Expired(d *Document, now time.Time) bool {
-	return d != nil && k.retention.ExpiredAt(d, now)
+func (ds *Documents) Expired(d *Document, now time.Time) bool {
+	return d != nil && ds.retention.ExpiredAt(d, now)
 }
 
 // NextExpiry returns when the next document expires; zero means never.
-func (k *KB) NextExpiry() time.Time {
-	for len(k.expiring) > 0 {
-		e := k.expiring[0]
-		if k.isCurrentExpiry(e) {
+func (ds *Documents) NextExpiry() time.Time {
+	for len(ds.expiring) > 0 {
+		e := ds.expiring[0]
+		if ds.isCurrentExpiry(e) {
 			return e.at
 		}
-		heap.Pop(&k.expiring)
+		heap.Pop(&ds.expiring)
 	}
 	return time.Time{}
 }
 
 // Expire decides the deletion of up to limit expired documents.
-func (k *KB) Expire(now time.Time, limit int) []Event {
-	if k.phase != PhaseActive {
+func (ds *Documents) Expire(now time.Time, limit int) []Event {
+	if ds.owner.phase != PhaseActive {
 		return nil
 	}
 	var events []Event
 	var taken []expiry
 	seen := make(map[string]bool) // an expiry that was changed and changed back has two entries
 	for len(events) < limit {
-		at := k.NextExpiry()
+		at := ds.NextExpiry()
 		if at.IsZero() || at.After(now) {
 			break
 		}
-		e := heap.Pop(&k.expiring).(expiry)
+		e := heap.Pop(&ds.expiring).(expiry)
 		if seen[e.id] {
 			continue
 		}
@@ -123,7 +130,7 @@ func (k *KB) Expire(now time.Time, limit int) []Event {
 	}
 	// The documents remain due until the events are applied.
 	for _, e := range taken {
-		heap.Push(&k.expiring, e)
+		heap.Push(&ds.expiring, e)
 	}
 	return events
 }
@@ -135,35 +142,35 @@ type expiry struct {
 }
 
 // isCurrentExpiry reports whether e still matches its document.
-func (k *KB) isCurrentExpiry(e expiry) bool {
-	d := k.Document(e.id)
-	return d != nil && d.State != StateDeleting && k.retention.ExpiryOf(d).Equal(e.at)
+func (ds *Documents) isCurrentExpiry(e expiry) bool {
+	d := ds.get(e.id)
+	return d != nil && d.State != StateDeleting && ds.retention.ExpiryOf(d).Equal(e.at)
 }
 
 // schedule updates the expiry heap after old changed to now.
-func (k *KB) schedule(old, now *Document) {
+func (ds *Documents) schedule(old, now *Document) {
 	if now == nil || now.State == StateDeleting {
 		return
 	}
-	at := k.retention.ExpiryOf(now)
-	if at.IsZero() || old != nil && k.retention.ExpiryOf(old).Equal(at) {
+	at := ds.retention.ExpiryOf(now)
+	if at.IsZero() || old != nil && ds.retention.ExpiryOf(old).Equal(at) {
 		return
 	}
-	heap.Push(&k.expiring, expiry{at, now.ID})
-	if len(k.expiring) > 2*len(k.docs)+64 {
-		k.reschedule()
+	heap.Push(&ds.expiring, expiry{at, now.ID})
+	if len(ds.expiring) > 2*ds.Len()+64 {
+		ds.reschedule()
 	}
 }
 
 // reschedule rebuilds the expiry heap after a retention change, or when it has too many stale entries.
-func (k *KB) reschedule() {
-	k.expiring = nil
-	for _, d := range k.docs {
-		if at := k.retention.ExpiryOf(d); !at.IsZero() && d.State != StateDeleting {
-			k.expiring = append(k.expiring, expiry{at, d.ID})
+func (ds *Documents) reschedule() {
+	ds.expiring = nil
+	for d := range ds.All {
+		if at := ds.retention.ExpiryOf(d); !at.IsZero() && d.State != StateDeleting {
+			ds.expiring = append(ds.expiring, expiry{at, d.ID})
 		}
 	}
-	heap.Init(&k.expiring)
+	heap.Init(&ds.expiring)
 }
 
 // expiries is a heap, the earliest first.

@@ -41,12 +41,12 @@ const (
 	fullSyncInterval = 7 * 24 * time.Hour
 )
 
-// Sites are the sites of the knowledge base in order of their ids.
-func (k *KB) Sites() []*Site { return k.sites }
+// All are the sites of the knowledge base in order of their ids.
+func (cs *Connectors) All() []*Site { return cs.list }
 
-// Site returns a site, nil when it is not there.
-func (k *KB) Site(id string) *Site {
-	for _, s := range k.sites {
+// Get returns a site, nil when it is not there.
+func (cs *Connectors) Get(id string) *Site {
+	for _, s := range cs.list {
 		if s.ID == id {
 			return s
 		}
@@ -54,26 +54,26 @@ func (k *KB) Site(id string) *Site {
 	return nil
 }
 
-// FindSite looks up a connector that is a website.
-func (k *KB) FindSite(id string) (*Site, error) {
-	if err := k.Exists(); err != nil {
+// FindWebsite looks up a connector that is a website.
+func (cs *Connectors) FindWebsite(id string) (*Site, error) {
+	if err := cs.owner.Exists(); err != nil {
 		return nil, err
 	}
-	if s := k.Site(id); s != nil && s.IsWebsite() {
+	if s := cs.Get(id); s != nil && s.IsWebsite() {
 		return s, nil
 	}
-	return nil, Errorf(CodeNotFound, ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, k.id).With("site", id)
+	return nil, Errorf(CodeNotFound, ReasonSiteNotFound, "site %q does not exist in knowledge base %q", id, cs.owner.id).With("site", id)
 }
 
-// SiteAt returns the site with an address, or the one that would be created. A non-zero pages
+// WebsiteAt returns the site with an address, or the one that would be created. A non-zero pages
 // overrides its page limit.
-func (k *KB) SiteAt(address string, pages int) (Site, error) {
+func (cs *Connectors) WebsiteAt(address string, pages int) (Site, error) {
 	s := Site{Address: address, Pages: pages}
 	if err := s.check(); err != nil {
 		return s, err
 	}
 	s.Address = canonicalAddress(address)
-	for _, found := range k.sites {
+	for _, found := range cs.list {
 		if found.Address == s.Address {
 			s = *found
 			s.Pages = cmp.Or(pages, s.Pages)
@@ -82,25 +82,25 @@ func (k *KB) SiteAt(address string, pages int) (Site, error) {
 	return s, nil
 }
 
-// CreateSite decides to add a site. Only Address is required.
-func (k *KB) CreateSite(s Site) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+// CreateWebsite decides to add a site. Only Address is required.
+func (cs *Connectors) CreateWebsite(s Site) ([]Event, error) {
+	if err := cs.owner.Exists(); err != nil {
 		return nil, err
 	}
 	if err := s.check(); err != nil {
 		return nil, err
 	}
 	s.Address = canonicalAddress(s.Address)
-	for _, other := range k.sites {
+	for _, other := range cs.list {
 		if other.Address == s.Address || other.ID == s.ID {
 			return nil, Errorf(CodeAlreadyExists, ReasonSiteExists, "site %q already exists for %s", other.ID, other.Address).With("site", other.ID)
 		}
 	}
-	if len(k.sites) >= MaxSites {
+	if len(cs.list) >= MaxSites {
 		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a knowledge base can have at most %d sites", MaxSites)
 	}
 	if s.ID == "" {
-		if s.ID = siteID(s.Address); k.Site(s.ID) != nil {
+		if s.ID = siteID(s.Address); cs.Get(s.ID) != nil {
 			s.ID = deriveID(s.ID, s.Address)
 		}
 	}
@@ -156,9 +156,9 @@ func siteID(address string) string {
 	return id
 }
 
-// UpdateSite decides a change of a site's settings along mask paths.
-func (k *KB) UpdateSite(id string, to Site, mask []string) ([]Event, error) {
-	old, err := k.FindSite(id)
+// UpdateWebsite decides a change of a site's settings along mask paths.
+func (cs *Connectors) UpdateWebsite(id string, to Site, mask []string) ([]Event, error) {
+	old, err := cs.FindWebsite(id)
 	if err != nil {
 		return nil, err
 	}
@@ -187,14 +187,14 @@ func (k *KB) UpdateSite(id string, to Site, mask []string) ([]Event, error) {
 	return []Event{s.set()}, nil
 }
 
-// DeleteSite decides to remove a connector and, optionally, its documents.
-func (k *KB) DeleteSite(id string, documents bool) ([]Event, error) {
-	if _, err := k.FindConnector(id); err != nil {
+// Delete decides to remove a connector and, optionally, its documents.
+func (cs *Connectors) Delete(id string, documents bool) ([]Event, error) {
+	if _, err := cs.Find(id); err != nil {
 		return nil, err
 	}
 	var events []Event
 	if documents {
-		for d := range k.documentsOf(id) {
+		for d := range cs.documentsOf(id) {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID})
 		}
 	}
@@ -202,9 +202,9 @@ func (k *KB) DeleteSite(id string, documents bool) ([]Event, error) {
 }
 
 // documentsOf visits the documents that a site added.
-func (k *KB) documentsOf(site string) func(func(*Document) bool) {
+func (cs *Connectors) documentsOf(site string) func(func(*Document) bool) {
 	return func(yield func(*Document) bool) {
-		for d := range k.All {
+		for d := range cs.docs.All {
 			if d.Site == site && d.State != StateDeleting && !yield(d) {
 				return
 			}
@@ -215,36 +215,36 @@ func (k *KB) documentsOf(site string) func(func(*Document) bool) {
 // SiteCounts counts a site's documents by state.
 func (k *KB) SiteCounts(site string) map[DocumentState]int {
 	counts := make(map[DocumentState]int)
-	for d := range k.documentsOf(site) {
-		if !k.Hides(d) {
+	for d := range k.Connectors.documentsOf(site) {
+		if !k.Access.Hides(d) {
 			counts[d.State]++
 		}
 	}
 	return counts
 }
 
-// applySite folds an event about a site.
-func (k *KB) applySite(at time.Time, e Event) {
+// apply folds an event about a site.
+func (cs *Connectors) apply(at time.Time, e Event) {
 	switch e := e.(type) {
 	case *SiteSet:
 		s := Site{ID: e.ID, Created: at}
-		if old := k.Site(e.ID); old != nil {
+		if old := cs.Get(e.ID); old != nil {
 			s = *old
 		}
 		if !reflect.DeepEqual(s.Connection, e.Connection) { // the cursor may not cover what the new settings select
 			s.Checkpoint = Checkpoint{Permissions: s.Checkpoint.Permissions}
 		}
 		s.Address, s.Pages, s.Every, s.Paused, s.Connection, s.Updated = e.Address, e.Pages, e.Every, e.Paused, e.Connection, at
-		k.putSite(&s)
+		cs.put(&s)
 	case *SiteRemoved:
-		k.sites = slices.DeleteFunc(slices.Clone(k.sites), func(s *Site) bool { return s.ID == e.ID })
+		cs.list = slices.DeleteFunc(slices.Clone(cs.list), func(s *Site) bool { return s.ID == e.ID })
 	case *SiteRunBegun:
-		k.changeSite(e.Site, func(s *Site) {
+		cs.change(e.Site, func(s *Site) {
 			s.Runs = append(slices.Clone(s.Runs[max(0, len(s.Runs)-MaxSiteRuns+1):]), &SiteRun{Number: e.Run, Begun: at, All: e.All, SiteRunRequest: e.SiteRunRequest})
 		})
 	case *SiteRunEnded:
-		k.changeRun(e.Site, func(r *SiteRun) { r.Ended, r.SiteResult = at, e.SiteResult })
-		k.changeSite(e.Site, func(s *Site) {
+		cs.changeRun(e.Site, func(r *SiteRun) { r.Ended, r.SiteResult = at, e.SiteResult })
+		cs.change(e.Site, func(s *Site) {
 			if e.Checkpoint != nil {
 				s.Checkpoint = *e.Checkpoint
 			}
@@ -258,28 +258,28 @@ func (k *KB) applySite(at time.Time, e Event) {
 	}
 }
 
-func (k *KB) putSite(s *Site) {
-	at, found := slices.BinarySearchFunc(k.sites, s.ID, func(s *Site, id string) int { return cmp.Compare(s.ID, id) })
-	k.sites = slices.Clone(k.sites)
+func (cs *Connectors) put(s *Site) {
+	at, found := slices.BinarySearchFunc(cs.list, s.ID, func(s *Site, id string) int { return cmp.Compare(s.ID, id) })
+	cs.list = slices.Clone(cs.list)
 	if found {
-		k.sites[at] = s
+		cs.list[at] = s
 		return
 	}
-	k.sites = slices.Insert(k.sites, at, s)
+	cs.list = slices.Insert(cs.list, at, s)
 }
 
-// changeSite replaces a site by a changed copy, if it is there.
-func (k *KB) changeSite(id string, edit func(*Site)) {
-	if old := k.Site(id); old != nil {
+// change replaces a site by a changed copy, if it is there.
+func (cs *Connectors) change(id string, edit func(*Site)) {
+	if old := cs.Get(id); old != nil {
 		s := *old
 		edit(&s)
-		k.putSite(&s)
+		cs.put(&s)
 	}
 }
 
 // changeRun replaces the newest run of a site by a changed copy.
-func (k *KB) changeRun(site string, edit func(*SiteRun)) {
-	k.changeSite(site, func(s *Site) {
+func (cs *Connectors) changeRun(site string, edit func(*SiteRun)) {
+	cs.change(site, func(s *Site) {
 		if len(s.Runs) == 0 {
 			return
 		}

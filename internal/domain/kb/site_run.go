@@ -94,9 +94,9 @@ func (s *Site) Next() time.Time {
 	}
 }
 
-// NextSiteRun is when the schedule of any site begins a run; zero means never.
-func (k *KB) NextSiteRun() (next time.Time) {
-	for _, s := range k.sites {
+// NextRun is when the schedule of any site begins a run; zero means never.
+func (cs *Connectors) NextRun() (next time.Time) {
+	for _, s := range cs.list {
 		if at := s.Next(); !at.IsZero() && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
@@ -104,15 +104,15 @@ func (k *KB) NextSiteRun() (next time.Time) {
 	return next
 }
 
-// SiteRunning reports whether a run of any site is in progress.
-func (k *KB) SiteRunning() bool {
-	return slices.ContainsFunc(k.sites, func(s *Site) bool { return s.Running() != nil })
+// Running reports whether a run of any site is in progress.
+func (cs *Connectors) Running() bool {
+	return slices.ContainsFunc(cs.list, func(s *Site) bool { return s.Running() != nil })
 }
 
 // BeginSiteRun decides to start a run, unless an equivalent one is in progress. A manual run
 // fetches every page; a scheduled run does so periodically.
-func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, error) {
-	s, err := k.FindConnector(id)
+func (cs *Connectors) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, error) {
+	s, err := cs.Find(id)
 	if err != nil {
 		return nil, err
 	}
@@ -131,16 +131,16 @@ func (k *KB) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, 
 	return []Event{e}, nil
 }
 
-// DueSiteRuns decides to start the scheduled runs that are due.
-func (k *KB) DueSiteRuns(now time.Time) (events []Event) {
-	if k.phase != PhaseActive {
+// DueRuns decides to start the scheduled runs that are due.
+func (cs *Connectors) DueRuns(now time.Time) (events []Event) {
+	if cs.owner.phase != PhaseActive {
 		return nil
 	}
-	for _, s := range k.sites {
+	for _, s := range cs.list {
 		if at := s.Next(); at.IsZero() || at.After(now) {
 			continue
 		}
-		if begun, err := k.BeginSiteRun(s.ID, SiteRunRequest{}, now); err == nil {
+		if begun, err := cs.BeginSiteRun(s.ID, SiteRunRequest{}, now); err == nil {
 			events = append(events, begun...)
 		}
 	}
@@ -151,9 +151,9 @@ func (k *KB) DueSiteRuns(now time.Time) (events []Event) {
 // is a mass loss of those from before the run. r.Unchanged is passed as the number of
 // up-to-date pages; those that the run added or changed, even before an interruption, are
 // subtracted.
-func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Event, error) {
-	s := k.Site(id)
-	if k.phase != PhaseActive || s == nil || s.Running() == nil || s.Running().Number != run {
+func (cs *Connectors) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Event, error) {
+	s := cs.Get(id)
+	if cs.owner.phase != PhaseActive || s == nil || s.Running() == nil || s.Running().Number != run {
 		return nil, ErrStale
 	}
 	var events []Event
@@ -161,7 +161,7 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 	for _, id := range gone {
 		going[id] = true
 	}
-	for d := range k.documentsOf(id) {
+	for d := range cs.documentsOf(id) {
 		if going[d.ID] {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID, By: s.Running().By, Site: id})
 		} else if d.Created.Before(s.Running().Begun) {
@@ -178,7 +178,7 @@ func (k *KB) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Ev
 // MoveSitePage decides to move a site's document to a new URL, which must be unused. An empty name
 // keeps the current one.
 func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]Event, error) {
-	if err := k.checkSiteRun(site, run); err != nil {
+	if err := k.Connectors.checkRun(site, run); err != nil {
 		return nil, err
 	}
 	r := UpdateRequest{ID: id, Paths: []string{"origin"}, Description: Description{Origin: address, Name: name}}
@@ -192,9 +192,9 @@ func (k *KB) MoveSitePage(site string, run int64, id, address, name string) ([]E
 	return events, err
 }
 
-// checkSiteRun rejects a request from a run that has ended.
-func (k *KB) checkSiteRun(site string, run int64) error {
-	if s := k.Site(site); site != "" && (s == nil || s.Running() == nil || s.Running().Number != run) {
+// checkRun rejects a request from a run that has ended.
+func (cs *Connectors) checkRun(site string, run int64) error {
+	if s := cs.Get(site); site != "" && (s == nil || s.Running() == nil || s.Running().Number != run) {
 		return Errorf(CodeAborted, ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)
 	}
 	return nil

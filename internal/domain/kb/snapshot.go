@@ -56,14 +56,17 @@ func (im image) encode() ([]byte, error) { return json.Marshal(im) }
 
 func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
-		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
-		Created: k.created, Updated: k.updated, Origins: true, Sites: k.sites, Filling: k.initialLoad, Feedback: k.feedback, Documents: slices.Collect(k.All),
-		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.tests, Remarks: k.remarks, Changed: k.changed, Keeping: k.versions}
-	im.Access = k.access.image()
-	if g := k.generations; !g.isInitial() {
+		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.Documents.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
+		Created: k.created, Updated: k.updated, Origins: true, Sites: k.Connectors.list, Filling: k.initialLoad, Feedback: k.Evaluation.feedback,
+		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.Evaluation.tests, Remarks: k.Evaluation.remarks, Changed: k.changed, Keeping: k.Versions.retention}
+	im.Access = k.Access.state.image()
+	if g := k.Generations.state; !g.isInitial() {
 		im.Generations = &g
 	}
+	docs := k.Documents.View()
 	return func() ([]byte, error) {
+		im := im
+		im.Documents = slices.AppendSeq(make([]*Document, 0, docs.Len()), docs.All)
 		data, err := encode(im)
 		if err != nil {
 			return nil, fmt.Errorf("kb: encode snapshot: %w", err)
@@ -81,24 +84,23 @@ func Restore(id string, data []byte) (*KB, error) {
 	if im.Format != imageFormat {
 		return nil, fmt.Errorf("kb: snapshot format %d is unknown to this release", im.Format)
 	}
-	k := &KB{id: id, phase: im.Phase, uid: im.UID, name: im.DisplayName, descr: im.Description, config: im.Config,
-		configVersion: im.ConfigVersion, workspace: im.Workspace, retention: im.Retention, listed: im.Listed, revision: im.Revision, firstSeq: im.FirstSeq, importing: im.Importing, erasure: im.Erasure, created: im.Created, updated: im.Updated, sites: im.Sites, initialLoad: im.Filling, feedback: im.Feedback,
-		labels: im.Labels, idle: im.Idle, idleFrom: im.IdleFrom, tests: im.Tests, remarks: im.Remarks, changed: im.Changed, versions: im.Keeping}
-	if k.versions.Oldest == 0 && im.Phase == PhaseActive { // earlier releases did not record when a version became searchable
-		k.versions.Oldest = im.Revision
+	k := New(id)
+	k.phase, k.revision, k.firstSeq, k.uid, k.importing, k.erasure = im.Phase, im.Revision, im.FirstSeq, im.UID, im.Importing, im.Erasure
+	k.name, k.descr, k.labels, k.workspace, k.listed = im.DisplayName, im.Description, im.Labels, im.Workspace, im.Listed
+	k.config, k.configVersion, k.idle, k.idleFrom = im.Config, im.ConfigVersion, im.Idle, im.IdleFrom
+	k.created, k.updated, k.changed, k.initialLoad = im.Created, im.Updated, im.Changed, im.Filling
+	k.Documents.retention, k.Connectors.list, k.Versions.retention = im.Retention, im.Sites, im.Keeping
+	k.Evaluation.feedback, k.Evaluation.tests, k.Evaluation.remarks = im.Feedback, im.Tests, im.Remarks
+	if k.Versions.retention.Oldest == 0 && im.Phase == PhaseActive { // earlier releases did not record when a version became searchable
+		k.Versions.retention.Oldest = im.Revision
 	}
 	if im.Generations != nil {
-		k.generations = *im.Generations
+		k.Generations.state = *im.Generations
 	} else if im.Phase == PhaseActive || im.Phase == PhaseDeleting {
-		k.generations = firstGeneration(im.Model, "")
+		k.Generations.state = firstGeneration(im.Model, "")
 	}
-	if len(im.Documents) > 0 {
-		k.docs = make([]*Document, 0, len(im.Documents))
-	}
-	if len(im.Documents) > maxLinearScan {
-		k.lookup = newLookup(len(im.Documents))
-	}
-	if err := k.restoreAccess(im.Access, im.Documents); err != nil {
+	k.Documents.reserve(len(im.Documents))
+	if err := k.Access.restore(im.Access, im.Documents); err != nil {
 		return nil, err
 	}
 	last := int64(0)
@@ -107,13 +109,13 @@ func Restore(id string, data []byte) (*KB, error) {
 			return nil, fmt.Errorf("kb: snapshot of %q: its documents are not in order", id)
 		}
 		last = d.CreatedSeq
-		if !im.Origins && d.Origin == "" && d.State != StateDeleting && k.fromOrigin(d.Source.URL) == nil {
+		if !im.Origins && d.Origin == "" && d.State != StateDeleting && k.Documents.fromOrigin(d.Source.URL) == nil {
 			d.Origin = d.Source.URL
 		}
 		if im.Changed.IsZero() && d.Updated.After(k.changed) { // earlier releases did not note it
 			k.changed = d.Updated
 		}
-		k.insert(d)
+		k.put(nil, d)
 	}
 	k.assumeInitialLoadDone()
 	return k, nil

@@ -40,7 +40,7 @@ type TestScore struct {
 type TestRun struct {
 	Number        int                      `json:"number"`
 	Label         string                   `json:"label,omitempty"`
-	Revision      int64                    `json:"revision"` // see [KB.ContentRevision]
+	Revision      int64                    `json:"revision"` // see [Evaluation.ContentRevision]
 	Retrieval     settings.RetrievalConfig `json:"retrieval"`
 	Model         string                   `json:"model,omitempty"`
 	QuestionsHash string                   `json:"questions_hash"`
@@ -87,29 +87,29 @@ type testSet struct {
 	Runs      []TestRunMark  `json:"runs,omitempty"`
 }
 
-func (k *KB) testSet() testSet {
-	if k.tests == nil {
+func (ev *Evaluation) testSet() testSet {
+	if ev.tests == nil {
 		return testSet{}
 	}
-	return *k.tests
+	return *ev.tests
 }
 
 // TestQuestions lists the test questions, oldest first. The caller must not modify the result.
-func (k *KB) TestQuestions() []TestQuestion { return k.testSet().Questions }
+func (ev *Evaluation) TestQuestions() []TestQuestion { return ev.testSet().Questions }
 
 // TestRuns lists the last runs, the oldest first. The result is read-only.
-func (k *KB) TestRuns() []TestRunMark { return k.testSet().Runs }
+func (ev *Evaluation) TestRuns() []TestRunMark { return ev.testSet().Runs }
 
 // ContentRevision returns the revision of the last event that is not a feedback or test event.
-func (k *KB) ContentRevision() int64 { return k.revision - k.remarks }
+func (ev *Evaluation) ContentRevision() int64 { return ev.owner.revision - ev.remarks }
 
 // countRemarks counts consecutive feedback and test events.
-func (k *KB) countRemarks(e Event) {
+func (ev *Evaluation) countRemarks(e Event) {
 	switch e.(type) {
 	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
-		k.remarks++
+		ev.remarks++
 	default:
-		k.remarks = 0
+		ev.remarks = 0
 	}
 }
 
@@ -121,11 +121,11 @@ func QuestionKey(query string) string { return strings.TrimRight(FoldText(query)
 
 // SetTestQuestions decides to add the questions without an id, and to replace the others.
 // Archived ones may expect documents that are gone.
-func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQuestionsChanged, error) {
-	if err := k.Exists(); err != nil {
+func (ev *Evaluation) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQuestionsChanged, error) {
+	if err := ev.owner.Exists(); err != nil {
 		return nil, err
 	}
-	set, e := k.testSet(), &TestQuestionsChanged{}
+	set, e := ev.testSet(), &TestQuestionsChanged{}
 	added := set.Added
 	for i, q := range questions {
 		var known []string // documents that need not exist
@@ -143,7 +143,7 @@ func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQue
 		}
 		q.Query, q.Phrase = strings.TrimSpace(q.Query), strings.TrimSpace(q.Phrase)
 		q.Documents = slices.Compact(slices.Sorted(slices.Values(q.Documents)))
-		if err := k.checkTestQuestion(fmt.Sprintf("questions[%d]", i), q, known); err != nil {
+		if err := ev.checkTestQuestion(fmt.Sprintf("questions[%d]", i), q, known); err != nil {
 			return nil, err
 		}
 		e.Set = append(e.Set, q)
@@ -151,7 +151,7 @@ func (k *KB) SetTestQuestions(questions []TestQuestion, archived bool) (*TestQue
 	return e, set.changed(e).check()
 }
 
-func (k *KB) checkTestQuestion(field string, q TestQuestion, known []string) error {
+func (ev *Evaluation) checkTestQuestion(field string, q TestQuestion, known []string) error {
 	switch {
 	case QuestionKey(q.Query) == "":
 		return feedbackError(field+".query", "A test question must not be empty.")
@@ -159,7 +159,7 @@ func (k *KB) checkTestQuestion(field string, q TestQuestion, known []string) err
 		return feedbackError(field+".documents", "A test question requires an expected document or an expected phrase.")
 	}
 	for _, id := range q.Documents {
-		if _, err := k.Find(id); err != nil && !slices.Contains(known, id) {
+		if _, err := ev.access.find(id); err != nil && !slices.Contains(known, id) {
 			return err
 		}
 	}
@@ -182,11 +182,11 @@ func (s testSet) check() error {
 }
 
 // DeleteTestQuestions decides to delete questions. Unknown ids are ignored.
-func (k *KB) DeleteTestQuestions(ids []string) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+func (ev *Evaluation) DeleteTestQuestions(ids []string) ([]Event, error) {
+	if err := ev.owner.Exists(); err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return k.testSet().find(id) < 0 })
+	found := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return ev.testSet().find(id) < 0 })
 	if len(found) == 0 {
 		return nil, nil
 	}
@@ -194,18 +194,18 @@ func (k *KB) DeleteTestQuestions(ids []string) ([]Event, error) {
 }
 
 // RecordTestRun decides to keep a run under the next number.
-func (k *KB) RecordTestRun(run TestRun, results []TestResult) ([]Event, error) {
-	if err := k.Exists(); err != nil {
+func (ev *Evaluation) RecordTestRun(run TestRun, results []TestResult) ([]Event, error) {
+	if err := ev.owner.Exists(); err != nil {
 		return nil, err
 	}
-	if run.Revision < k.firstSeq {
-		return nil, k.NoKnowledgeBase() // the run began in a previous incarnation
+	if run.Revision < ev.owner.firstSeq {
+		return nil, ev.owner.NoKnowledgeBase() // the run began in a previous incarnation
 	}
 	run.Number = 1
-	if runs := k.TestRuns(); len(runs) > 0 {
+	if runs := ev.TestRuns(); len(runs) > 0 {
 		run.Number = runs[len(runs)-1].Number + 1
 	}
-	run.Unsettled = run.Unsettled || run.Revision != k.ContentRevision()
+	run.Unsettled = run.Unsettled || run.Revision != ev.ContentRevision()
 	return []Event{&TestRunRecorded{TestRun: run, Results: results}}, nil
 }
 

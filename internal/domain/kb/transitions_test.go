@@ -89,7 +89,7 @@ func walk(t *rapid.T, observed map[string]int) {
 		"Describe":     m.describe,
 		"DocDeleted":   m.documentDeleted,
 		"Update":       m.update,
-		"Pause":        func(*rapid.T) { m.apply(m.k.Pause()...) },
+		"Pause":        func(*rapid.T) { m.apply(m.k.Documents.Pause()...) },
 		"DeleteOrFree": m.deleteOrFree,
 		"Expire":       m.expire,
 		"Generation":   m.generation,
@@ -100,7 +100,7 @@ func walk(t *rapid.T, observed map[string]int) {
 
 // pick draws one of the documents there are, or an unknown one.
 func (m *machine) pick(t *rapid.T) *kb.Document {
-	return m.pickOf(t, slices.Collect(m.k.All))
+	return m.pickOf(t, slices.Collect(m.k.Documents.All))
 }
 
 func (m *machine) pickOf(t *rapid.T, docs []*kb.Document) *kb.Document {
@@ -174,7 +174,7 @@ func (m *machine) add(t *rapid.T) {
 
 // comingFrom finds the document of an origin by looking at all.
 func (m *machine) comingFrom(origin string) *kb.Document {
-	for d := range m.k.All {
+	for d := range m.k.Documents.All {
 		if d.State != kb.StateDeleting && origin != "" && d.Origin == origin {
 			return d
 		}
@@ -221,7 +221,7 @@ func (m *machine) describe(t *rapid.T) {
 
 // addAgain adds a page that was fetched once more, and often finds it unchanged.
 func (m *machine) addAgain(t *rapid.T) {
-	d := m.pickOf(t, slices.DeleteFunc(slices.Collect(m.k.All), func(d *kb.Document) bool { return d.Source.URL == "" }))
+	d := m.pickOf(t, slices.DeleteFunc(slices.Collect(m.k.Documents.All), func(d *kb.Document) bool { return d.Source.URL == "" }))
 	if rapid.Bool().Draw(t, "finished") {
 		m.finish(d.ID)
 	}
@@ -234,7 +234,7 @@ func (m *machine) addAgain(t *rapid.T) {
 	}
 	m.run(d)
 	if d = m.k.Document(a.ID); d.Running {
-		m.decided(m.k.Fetched(d.ID, d.Version, d.Attempt, kb.Source{SHA256: d.Source.SHA256, Blob: m.fresh("blob")}, "", ""))
+		m.decided(m.k.Documents.Fetched(d.ID, d.Version, d.Attempt, kb.Source{SHA256: d.Source.SHA256, Blob: m.fresh("blob")}, "", ""))
 	}
 }
 
@@ -248,11 +248,11 @@ func (m *machine) finish(id string) {
 		case !d.Running:
 			m.run(d)
 		case d.State == kb.StateFetching:
-			m.decided(m.k.Fetched(id, d.Version, d.Attempt, kb.Source{SHA256: "s0", Blob: m.fresh("blob")}, "text/html", "page"))
+			m.decided(m.k.Documents.Fetched(id, d.Version, d.Attempt, kb.Source{SHA256: "s0", Blob: m.fresh("blob")}, "text/html", "page"))
 		case d.Chunked == 0:
-			m.decided(m.k.ChunksWritten(id, d.Version, d.Attempt, 2, "m", kb.Content{Pages: 1}))
+			m.decided(m.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 2, "m", kb.Content{Pages: 1}))
 		default:
-			m.decided(m.k.IndexWritten(id, d.Version, d.Attempt, d.Chunked, d.Chunked, "m", kb.Content{Language: "en"}))
+			m.decided(m.k.Documents.IndexWritten(id, d.Version, d.Attempt, d.Chunked, d.Chunked, "m", kb.Content{Language: "en"}))
 		}
 	}
 }
@@ -271,7 +271,7 @@ func (m *machine) start(t *rapid.T) {
 // run starts a document; one that runs already has crashed, as far as the rules know.
 func (m *machine) run(d *kb.Document) {
 	crashed := d.Running
-	events, err := m.k.Start(d.ID, m.fresh("attempt"))
+	events, err := m.k.Documents.Start(d.ID, m.fresh("attempt"))
 	if err == nil && crashed {
 		m.crashes[d.ID]++
 		failed, last := events[0].(*kb.DocumentFailed)
@@ -295,7 +295,7 @@ func (m *machine) crashLoop(t *rapid.T) {
 }
 
 func (m *machine) running() []*kb.Document {
-	return slices.DeleteFunc(slices.Collect(m.k.All), func(d *kb.Document) bool { return !d.Running })
+	return slices.DeleteFunc(slices.Collect(m.k.Documents.All), func(d *kb.Document) bool { return !d.Running })
 }
 
 // advance does what a healthy run does next, so that sequences get somewhere.
@@ -309,9 +309,9 @@ func (m *machine) advance(t *rapid.T) {
 	case d.Running && d.State == kb.StateFetching:
 		m.fetched(t)
 	case d.Running && d.State == kb.StateParsing && d.Chunked == 0:
-		m.decided(m.k.ChunksWritten(d.ID, d.Version, d.Attempt, rapid.IntRange(0, 3).Draw(t, "chunks"), "m", kb.Content{Pages: 1}))
+		m.decided(m.k.Documents.ChunksWritten(d.ID, d.Version, d.Attempt, rapid.IntRange(0, 3).Draw(t, "chunks"), "m", kb.Content{Pages: 1}))
 	case d.Running:
-		m.decided(m.k.IndexWritten(d.ID, d.Version, d.Attempt, d.Chunked, d.Chunked, "m", kb.Content{Language: "en"}))
+		m.decided(m.k.Documents.IndexWritten(d.ID, d.Version, d.Attempt, d.Chunked, d.Chunked, "m", kb.Content{Language: "en"}))
 	default:
 		m.reprocess(t)
 	}
@@ -353,13 +353,13 @@ func (m *machine) fetched(t *rapid.T) {
 		m.decided(nil, err)
 		return
 	}
-	events, err := m.k.Fetched(d.ID, version, attempt, source, "text/html", "page")
+	events, err := m.k.Documents.Fetched(d.ID, version, attempt, source, "text/html", "page")
 	m.reported(current, events, err)
 }
 
 func (m *machine) chunksWritten(t *rapid.T) {
 	d, version, attempt, current := m.report(t)
-	events, err := m.k.ChunksWritten(d.ID, version, attempt, rapid.IntRange(0, 3).Draw(t, "chunks"), "m", kb.Content{Pages: 1})
+	events, err := m.k.Documents.ChunksWritten(d.ID, version, attempt, rapid.IntRange(0, 3).Draw(t, "chunks"), "m", kb.Content{Pages: 1})
 	m.reported(current, events, err)
 }
 
@@ -370,7 +370,7 @@ func (m *machine) indexWritten(t *rapid.T) {
 		chunks = rapid.IntRange(0, 3).Draw(t, "chunks")
 	}
 	missing := rapid.SampledFrom([]int{0, 0, 0, 0, 1}).Draw(t, "missing")
-	events, err := m.k.IndexWritten(d.ID, version, attempt, chunks, chunks-missing, "m", kb.Content{Warnings: []string{"w"}})
+	events, err := m.k.Documents.IndexWritten(d.ID, version, attempt, chunks, chunks-missing, "m", kb.Content{Warnings: []string{"w"}})
 	if err == nil && (missing > 0 || d.Chunked > 0 && d.Chunked != chunks) {
 		m.Fatalf("committed %d chunks: %d written, %d embedded", chunks, d.Chunked, chunks-missing)
 	}
@@ -382,7 +382,7 @@ func (m *machine) runFailed(t *rapid.T) {
 	cause := kb.DocumentError{Reason: "OOPS", Message: "oops", Stage: "parse", Retryable: rapid.Bool().Draw(t, "retryable")}
 	wait := time.Duration(rapid.IntRange(0, 90).Draw(t, "wait")) * time.Second
 	jitter := rapid.Float64Range(0, 0.99).Draw(t, "jitter")
-	events, err := m.k.RunFailed(d.ID, version, attempt, cause, wait, m.now, jitter, patience)
+	events, err := m.k.Documents.RunFailed(d.ID, version, attempt, cause, wait, m.now, jitter, patience)
 	if err == nil {
 		_, again := events[0].(*kb.DocumentRetried)
 		if again != (cause.Retryable && d.Failures+1 < patience.Attempts) {
@@ -411,7 +411,7 @@ func (m *machine) update(t *rapid.T) {
 	top := rapid.IntRange(1, 100).Draw(t, "top_n")
 	etag := rapid.SampledFrom([]string{"", m.k.Etag(), "old"}).Draw(t, "etag")
 	path := rapid.SampledFrom([]string{"display_name", "config", "config.retrieval.top_n", "retention", "retention", "etag"}).Draw(t, "path")
-	m.apply(m.k.Expire(m.now, 1000)...) // what is over is over, whatever the retention is next
+	m.apply(m.k.Documents.Expire(m.now, 1000)...) // what is over is over, whatever the retention is next
 	m.decided(m.k.Update(etag, kb.Patch{DisplayName: m.fresh("name"), Config: settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
 		Retention: rapid.SampledFrom([]kb.Retention{{}, {MaxAge: 20 * time.Second}, {MaxAge: time.Minute, From: kb.FromLastVersion},
 			{MaxAge: time.Millisecond}}).Draw(t, "retention")}, []string{path}))
@@ -422,15 +422,15 @@ func (m *machine) expire(t *rapid.T) {
 	m.now = m.now.Add(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds")) * time.Second)
 	limit := rapid.IntRange(1, 3).Draw(t, "limit")
 	over := 0
-	for d := range m.k.All {
-		if d.State != kb.StateDeleting && m.k.Expired(d, m.now) {
+	for d := range m.k.Documents.All {
+		if d.State != kb.StateDeleting && m.k.Documents.Expired(d, m.now) {
 			over++
 		}
 	}
 	if m.k.Phase() != kb.PhaseActive {
 		over = 0
 	}
-	events := m.k.Expire(m.now, limit)
+	events := m.k.Documents.Expire(m.now, limit)
 	if len(events) != min(over, limit) {
 		m.Fatalf("%d documents expire of %d whose time is over, at most %d", len(events), over, limit)
 	}

@@ -35,7 +35,7 @@ func (k *KB) UpdateDocument(r UpdateRequest) ([]Event, error) {
 	var events []Event
 	for _, path := range r.Paths {
 		if path == "access" {
-			events, err = k.changeAccess(d, r.Access)
+			events, err = k.Access.change(d, r.Access)
 		} else {
 			err = k.set(&is, d, r, path)
 		}
@@ -69,11 +69,11 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		return checkDate("document.document_time", r.Date)
 	case "origin":
 		is.Origin = firstOf(r.Origin, d.Source.URL)
-		holder := k.fromOrigin(is.Origin)
+		holder := k.Documents.fromOrigin(is.Origin)
 		if holder == nil || holder.ID == d.ID {
 			return nil
 		}
-		if r.Origin != "" && k.Hides(holder) {
+		if r.Origin != "" && k.Access.Hides(holder) {
 			return identityTakenError()
 		}
 		if r.Origin != "" {

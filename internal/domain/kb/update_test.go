@@ -91,8 +91,8 @@ func TestDeletingManyDocumentsNamesThoseThatAreNotThere_K1(t *testing.T) {
 	w.do(w.k.DeleteDocument("c"))
 	events, missing, err := w.k.DeleteDocuments([]string{"a", "c", "nobody", "a", "b"})
 	w.do(events, err)
-	if fmt.Sprint(missing) != "[c nobody]" || w.k.Count(kb.StateDeleting) != 3 || len(events) != 2 {
-		t.Errorf("missing %v, %d deleted with %d events", missing, w.k.Count(kb.StateDeleting), len(events))
+	if fmt.Sprint(missing) != "[c nobody]" || w.k.Documents.Count(kb.StateDeleting) != 3 || len(events) != 2 {
+		t.Errorf("missing %v, %d deleted with %d events", missing, w.k.Documents.Count(kb.StateDeleting), len(events))
 	}
 }
 
@@ -118,7 +118,7 @@ func TestTheStartOfTheRetentionStaysUnlessItIsNamed_I3(t *testing.T) {
 		w := newWorld(t)
 		w.do(w.k.Create("uid", kb.Patch{Retention: c.was}))
 		w.do(w.k.Update("", kb.Patch{Retention: c.to}, c.paths))
-		if got := w.k.Retention(); got != c.want {
+		if got := w.k.Documents.Retention(); got != c.want {
 			t.Errorf("%s: %+v, wanted %+v", c.name, got, c.want)
 		}
 	}

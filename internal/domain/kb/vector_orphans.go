@@ -24,22 +24,22 @@ type StraysCollected struct {
 func (*StraysCollected) Type() string { return "vectors.collected" }
 
 // UsesVectorStore reports whether an external vector store may hold data of the knowledge base.
-func (k *KB) UsesVectorStore() bool {
-	g := &k.generations
+func (gs *Generations) UsesVectorStore() bool {
+	g := &gs.state
 	return g.Serving.Vectors != "" || g.Building != nil && g.Building.Vectors != "" || g.Former != nil && g.Former.Vectors != "" || !g.Strays.First.IsZero()
 }
 
 // OrphanSweepDue returns when the next orphan sweep is due; zero means never.
-func (k *KB) OrphanSweepDue() time.Time {
-	if k.generations.Strays.First.IsZero() {
+func (gs *Generations) OrphanSweepDue() time.Time {
+	if gs.state.Strays.First.IsZero() {
 		return time.Time{}
 	}
-	return k.generations.Strays.First.Add(OrphanGracePeriod)
+	return gs.state.Strays.First.Add(OrphanGracePeriod)
 }
 
 // markOrphans records that the vector store may contain orphaned points.
-func (k *KB) markOrphans(at time.Time) {
-	s := &k.generations.Strays
+func (gs *Generations) markOrphans(at time.Time) {
+	s := &gs.state.Strays
 	if s.First.IsZero() {
 		s.First = at
 	}
@@ -47,14 +47,14 @@ func (k *KB) markOrphans(at time.Time) {
 }
 
 // trackOrphans schedules a sweep if a document change orphaned points in the vector store.
-func (k *KB) trackOrphans(before, after *Document, at time.Time) {
-	if k.UsesVectorStore() && len(GarbageBetween(before.WithoutHistory(), after.WithoutHistory()).Attempts) > 0 {
-		k.markOrphans(at)
+func (gs *Generations) trackOrphans(before, after *Document, at time.Time) {
+	if gs.UsesVectorStore() && len(GarbageBetween(before.WithoutHistory(), after.WithoutHistory()).Attempts) > 0 {
+		gs.markOrphans(at)
 	}
 }
 
-func (k *KB) applyOrphansCollected(e *StraysCollected) {
-	s := &k.generations.Strays
+func (gs *Generations) applyOrphansCollected(e *StraysCollected) {
+	s := &gs.state.Strays
 	if s.Last.After(e.Until) {
 		s.First = s.Last
 		return

@@ -12,34 +12,34 @@ import (
 func TestStraysAreLookedForWhenNoneComesAnyMore_I3(t *testing.T) {
 	w := newWorld(t)
 	w.apply(&kb.Created{UID: "u", Vectors: kb.VectorsQdrant})
-	if !w.k.UsesVectorStore() || !w.k.OrphanSweepDue().IsZero() {
-		t.Errorf("a new one: outside %v, due %v", w.k.UsesVectorStore(), w.k.OrphanSweepDue())
+	if !w.k.Generations.UsesVectorStore() || !w.k.Generations.OrphanSweepDue().IsZero() {
+		t.Errorf("a new one: outside %v, due %v", w.k.Generations.UsesVectorStore(), w.k.Generations.OrphanSweepDue())
 	}
 	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
 	w.bring("a", kb.StateReady)
-	if due := w.k.OrphanSweepDue(); !due.IsZero() {
+	if due := w.k.Generations.OrphanSweepDue(); !due.IsZero() {
 		t.Errorf("due %v without anything left", due)
 	}
 	w.do(w.k.Reprocess("a", nil))
 	w.bring("a", kb.StateReady)
 	first := w.now
-	if due := w.k.OrphanSweepDue(); !due.Equal(first.Add(kb.OrphanGracePeriod)) {
+	if due := w.k.Generations.OrphanSweepDue(); !due.Equal(first.Add(kb.OrphanGracePeriod)) {
 		t.Errorf("due %v after a new version at %v", due, first)
 	}
 	w.now = w.now.Add(time.Minute)
 	w.do(w.k.DeleteDocument("a"))
 	w.apply(&kb.DocumentDeleted{ID: "a"})
 	last := w.now
-	if due := w.k.OrphanSweepDue(); !due.Equal(first.Add(kb.OrphanGracePeriod)) {
+	if due := w.k.Generations.OrphanSweepDue(); !due.Equal(first.Add(kb.OrphanGracePeriod)) {
 		t.Errorf("what comes later puts it off to %v", due)
 	}
 	w.apply(&kb.StraysCollected{Until: first})
-	if due := w.k.OrphanSweepDue(); !due.Equal(last.Add(kb.OrphanGracePeriod)) {
+	if due := w.k.Generations.OrphanSweepDue(); !due.Equal(last.Add(kb.OrphanGracePeriod)) {
 		t.Errorf("due %v for what came at %v", due, last)
 	}
 	w.k = w.fold() // and so after a restart
 	w.apply(&kb.StraysCollected{Until: last})
-	if due := w.k.OrphanSweepDue(); !due.IsZero() {
+	if due := w.k.Generations.OrphanSweepDue(); !due.IsZero() {
 		t.Errorf("due %v when nothing is left", due)
 	}
 }
@@ -51,7 +51,7 @@ func TestNothingStraysFromVectorsBesideTheirChunks(t *testing.T) {
 	w.bring("a", kb.StateReady)
 	w.do(w.k.Reprocess("a", nil))
 	w.bring("a", kb.StateReady)
-	if w.k.UsesVectorStore() || !w.k.OrphanSweepDue().IsZero() {
-		t.Errorf("outside %v, due %v", w.k.UsesVectorStore(), w.k.OrphanSweepDue())
+	if w.k.Generations.UsesVectorStore() || !w.k.Generations.OrphanSweepDue().IsZero() {
+		t.Errorf("outside %v, due %v", w.k.Generations.UsesVectorStore(), w.k.Generations.OrphanSweepDue())
 	}
 }

@@ -26,7 +26,7 @@ func (c *chronicle) note(e kb.Event, _ string, _ *kb.Document) {
 			c.collected[id] = true
 		}
 	}
-	c.saw[c.k.Revision()] = slices.Collect(c.k.All)
+	c.saw[c.k.Revision()] = slices.Collect(c.k.Documents.All)
 	if c.k.StoredBytes() > few.StorageBytes {
 		c.Fatalf("%d bytes after %s", c.k.StoredBytes(), e.Type())
 	}
@@ -34,7 +34,7 @@ func (c *chronicle) note(e kb.Event, _ string, _ *kb.Document) {
 
 func (c *chronicle) check(*rapid.T) {
 	shown := func(d *kb.Document) string { return fmt.Sprint(d.Name, d.Metadata, d.Live.Blob) }
-	for revision := c.k.OldestRevision(); revision <= c.k.Revision(); revision++ {
+	for revision := c.k.Versions.OldestRevision(); revision <= c.k.Revision(); revision++ {
 		for _, then := range c.saw[revision] {
 			now := c.k.Document(then.ID)
 			switch was := now.AsOf(revision); {
@@ -48,7 +48,7 @@ func (c *chronicle) check(*rapid.T) {
 			}
 		}
 	}
-	for d := range c.k.All {
+	for d := range c.k.Documents.All {
 		if slices.ContainsFunc(bulkOf(kb.GarbageBetween(d, nil)), func(id string) bool { return c.collected[id] }) {
 			c.Fatalf("refers to garbage: %s", image(c, d))
 		}
@@ -65,18 +65,18 @@ func TestThePastStaysTrueAndWithinTheLimitUnderRandomCommands_N3_INV12(t *testin
 			"": c.check, "Add": m.add, "AddMore": m.add, "Again": m.addAgain, "Finish": finish, "FinishMore": finish, "Start": m.start,
 			"Chunks": m.chunksWritten, "Fail": m.runFailed, "Reprocess": m.reprocess, "Describe": m.describe, "DocDeleted": m.documentDeleted,
 			"Generation": m.generation, "Build": m.build,
-			"Expire": func(*rapid.T) { m.apply(m.k.ExpireVersions(m.now)...) },
+			"Expire": func(*rapid.T) { m.apply(m.k.Versions.Expire(m.now)...) },
 			"Keep": func(t *rapid.T) {
 				keep := rapid.SampledFrom([]time.Duration{time.Hour, 5 * time.Second, 0}).Draw(t, "keep")
 				m.do(m.k.Update("", kb.Patch{KeepVersions: keep}, []string{"keep_versions"}))
 			},
 			"Restore": func(t *rapid.T) {
-				events, _, err := m.k.RestoreTo(rapid.Int64Range(m.k.OldestRevision(), m.k.Revision()).Draw(t, "to"), nil, rapid.Bool().Draw(t, "delete"))
+				events, _, err := m.k.RestoreTo(rapid.Int64Range(m.k.Versions.OldestRevision(), m.k.Revision()).Draw(t, "to"), nil, rapid.Bool().Draw(t, "delete"))
 				m.do(events, err)
 			},
 		})
 		state := func(k *kb.KB) string {
-			return image(m, []any{slices.Collect(k.All), k.OldestRevision(), k.VersionsDue(), k.FormerVersions(), k.StoredBytes()})
+			return image(m, []any{slices.Collect(k.Documents.All), k.Versions.OldestRevision(), k.Versions.ExpiryDue(), k.Versions.Count(), k.StoredBytes()})
 		}
 		if want := state(m.k); state(m.fold()) != want || state(m.restored()) != want {
 			t.Fatalf("the journal or the snapshot gives another state than %s", want)

@@ -31,7 +31,7 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 	if err := k.Exists(); err != nil {
 		return nil, nil, err
 	}
-	if err := k.CheckRevision(revision, k.revision); err != nil {
+	if err := k.Versions.CheckRevision(revision, k.revision); err != nil {
 		return nil, nil, err
 	}
 	docs, err := k.toRestore(ids)
@@ -57,7 +57,7 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 
 func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
 	if len(ids) == 0 {
-		return k.docs, nil
+		return slices.Collect(k.Documents.All), nil
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		d, err := k.Find(id)

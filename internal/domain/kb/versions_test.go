@@ -76,8 +76,8 @@ func TestADocumentKeepsSoManyVersionsAndNoMore_N3(t *testing.T) {
 		w.apply(&kb.DocumentUpdated{ID: "a", Description: kb.Description{Name: fmt.Sprint(i)}})
 	}
 	k := w.restored()
-	if k.OldestRevision() != first+1 || k.FormerVersions() != kb.MaxFormerVersions || k.Document("a").AsOf(first+1).Name != "0" {
-		t.Errorf("%d versions, back to %d", k.FormerVersions(), k.OldestRevision())
+	if k.Versions.OldestRevision() != first+1 || k.Versions.Count() != kb.MaxFormerVersions || k.Document("a").AsOf(first+1).Name != "0" {
+		t.Errorf("%d versions, back to %d", k.Versions.Count(), k.Versions.OldestRevision())
 	}
 }
 
@@ -86,7 +86,7 @@ func TestVersionsAreKeptOnlyOnceAnUpgradeIsFinished_H3(t *testing.T) {
 		refused(t, kb.Fit(kb.FormatFirst, []kb.Event{e}), kb.CodeFailedPrecondition, kb.ReasonUpgradeUnfinished)
 	}
 	k, err := kb.Restore("docs", []byte(`{"format":1,"phase":1,"uid":"u","revision":9}`))
-	if err != nil || k.OldestRevision() != 9 {
+	if err != nil || k.Versions.OldestRevision() != 9 {
 		t.Errorf("a snapshot of the first release tells nothing of earlier revisions: %+v, %v", k, err)
 	}
 }

@@ -82,7 +82,7 @@ func (w *world) apply(events ...kb.Event) {
 		frozen := image(w, before)
 		var all []*kb.Document
 		if kb.AffectsManyDocuments(e) {
-			all = slices.Collect(w.k.All)
+			all = slices.Collect(w.k.Documents.All)
 		}
 		entry := stored{seq: w.k.Revision() + 1, at: w.now, typ: typ, data: data}
 		if err := w.k.Apply(entry.seq, entry.at, e); err != nil {
@@ -104,7 +104,7 @@ func (w *world) apply(events ...kb.Event) {
 // erase ends a knowledge base that is being deleted, and frees its name.
 func (w *world) erase() {
 	w.apply(&kb.Deleted{})
-	w.k.Reset()
+	w.k.ResetTo(w.k.Revision())
 	w.journal[len(w.journal)-1].reset = true
 }
 
@@ -121,7 +121,7 @@ func (w *world) fold() *kb.KB {
 			w.Fatalf("replay: %v", err)
 		}
 		if s.reset {
-			k.Reset()
+			k.ResetTo(k.Revision())
 		}
 	}
 	return k
@@ -147,16 +147,16 @@ func observe(f failer, k *kb.KB, sources []kb.Source) string {
 	f.Helper()
 	var b strings.Builder
 	fmt.Fprintln(&b, k.ID(), k.UID(), k.Phase(), k.DisplayName(), k.Description(), k.ConfigVersion(), k.Listed(),
-		k.Model(), image(f, k.Serving()), image(f, k.Building()), image(f, k.FormerGeneration()), k.Declined(), k.UnusedModels(), k.Revision(), k.CreatedAt(), k.UpdatedAt(), k.SourceBytes(), k.Chunks(), k.Len(), k.Pending(), k.Etag())
+		k.Model(), image(f, k.Generations.Serving()), image(f, k.Generations.Building()), image(f, k.Generations.Former()), k.Generations.Declined(), k.Generations.UnusedModels(), k.Revision(), k.CreatedAt(), k.UpdatedAt(), k.Documents.SourceBytes(), k.Documents.Chunks(), k.Documents.Len(), k.Documents.Pending(), k.Etag())
 	fmt.Fprintln(&b, image(f, k.Config()))
 	for _, s := range kb.States() {
-		fmt.Fprintln(&b, s, k.Count(s))
+		fmt.Fprintln(&b, s, k.Documents.Count(s))
 	}
-	for d := range k.All {
+	for d := range k.Documents.All {
 		fmt.Fprintln(&b, image(f, d), image(f, k.Document(d.ID)))
 	}
 	for seq := range k.Revision() + 1 {
-		for d := range func(yield func(*kb.Document) bool) { k.After(seq, yield) } {
+		for d := range func(yield func(*kb.Document) bool) { k.Documents.After(seq, yield) } {
 			fmt.Fprintln(&b, "after", seq, d.ID)
 		}
 	}
@@ -209,7 +209,7 @@ func (w *world) add(r kb.AddRequest) *kb.Document {
 // start begins a run with a new attempt.
 func (w *world) start(id string) *kb.Document {
 	w.Helper()
-	w.do(w.k.Start(id, w.fresh("attempt")))
+	w.do(w.k.Documents.Start(id, w.fresh("attempt")))
 	return w.k.Document(id)
 }
 
@@ -230,14 +230,14 @@ func (w *world) bring(id string, to kb.DocumentState) *kb.Document {
 	}
 	switch to {
 	case kb.StateEmbedding:
-		w.do(w.k.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
+		w.do(w.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
 	case kb.StateReady:
-		w.do(w.k.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
-		w.do(w.k.IndexWritten(id, d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
+		w.do(w.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
+		w.do(w.k.Documents.IndexWritten(id, d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
 	case kb.StateReadyEmpty:
-		w.do(w.k.IndexWritten(id, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
+		w.do(w.k.Documents.IndexWritten(id, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(w.k.RunFailed(id, d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry()))
+		w.do(w.k.Documents.RunFailed(id, d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry()))
 	}
 	if d = w.k.Document(id); d.State != to {
 		w.Fatalf("document %q is %s, wanted %s", id, d.State, to)

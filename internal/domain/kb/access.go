@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 )
 
 // Events of document-level permissions.
@@ -38,6 +37,14 @@ func (*DocumentAccessChanged) Type() string { return "document.access_changed" }
 // maxErasedRestricted is how many erased documents keep their rule, which guards their events in the journal.
 const maxErasedRestricted = 10_000
 
+// Access is the part of a [KB] that holds access rules, and decides which documents a reader sees.
+type Access struct {
+	owner  *identity
+	docs   *Documents
+	state  *accessState // nil until there is an access rule
+	viewer *viewer      // nil outside of [Access.As]
+}
+
 // accessState is the access rules of a knowledge base. Most knowledge bases have none, and do not allocate it.
 type accessState struct {
 	policy  Policy
@@ -62,24 +69,24 @@ type erasedDocument struct {
 	Rule string `json:"rule"`
 }
 
-func (k *KB) ensureAccess() *accessState {
-	if k.access == nil {
-		k.access = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[string]*ruleUse)}
+func (ac *Access) ensureState() *accessState {
+	if ac.state == nil {
+		ac.state = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[string]*ruleUse)}
 	}
-	return k.access
+	return ac.state
 }
 
-// UsesAccessRules reports whether any document of the knowledge base has or had a rule, or a named rule exists.
-func (k *KB) UsesAccessRules() bool {
-	return k.access != nil && len(k.access.inUse)+len(k.access.policy.named) > 0
+// InUse reports whether any document of the knowledge base has or had a rule, or a named rule exists.
+func (ac *Access) InUse() bool {
+	return ac.state != nil && len(ac.state.inUse)+len(ac.state.policy.named) > 0
 }
 
 // Policy returns the named rules.
-func (k *KB) Policy() Policy {
-	if k.access == nil {
+func (ac *Access) Policy() Policy {
+	if ac.state == nil {
 		return Policy{}
 	}
-	return k.access.policy
+	return ac.state.policy
 }
 
 // use returns the entry of a rule, and creates it if necessary.
@@ -98,19 +105,19 @@ func (a *accessState) dropIfUnused(u *ruleUse) {
 	}
 }
 
-// setAccess gives a document that is being changed a rule, shared with the documents that have it already.
-func (k *KB) setAccess(d *Document, rule *AccessRule) {
+// assign gives a document that is being changed a rule, shared with the documents that have it already.
+func (ac *Access) assign(d *Document, rule *AccessRule) {
 	if d.Rule, d.access = rule.id(), nil; rule != nil {
-		d.access = k.ensureAccess().use(rule).rule
+		d.access = ac.ensureState().use(rule).rule
 	}
 }
 
-// countAccess adds a document to the counts of its rule, or subtracts it.
-func (k *KB) countAccess(d *Document, by int) {
+// count adds a document to the counts of its rule, or subtracts it.
+func (ac *Access) count(d *Document, by int) {
 	if d.Access() == nil {
 		return
 	}
-	a := k.ensureAccess()
+	a := ac.ensureState()
 	u := a.use(d.access)
 	u.documents += by
 	if stage := d.PendingStage(); stage != PendingNone {
@@ -123,11 +130,11 @@ func (k *KB) countAccess(d *Document, by int) {
 }
 
 // rememberErased keeps the rule of a document that is erased at seq.
-func (k *KB) rememberErased(d *Document, seq int64) {
+func (ac *Access) rememberErased(d *Document, seq int64) {
 	if d.Access() == nil {
 		return
 	}
-	a := k.access
+	a := ac.state
 	a.use(d.access).erased++
 	a.erased = append(a.erased, erasedDocument{ID: d.ID, From: d.CreatedSeq, To: seq, Rule: d.Rule})
 	if len(a.erased) > maxErasedRestricted {
@@ -139,8 +146,8 @@ func (k *KB) rememberErased(d *Document, seq int64) {
 }
 
 // applyNamedRule replaces a named rule, or deletes it if rule is nil. It copies the map, which searches may be reading.
-func (k *KB) applyNamedRule(seq int64, id string, rule *AccessRule) {
-	a := k.ensureAccess()
+func (ac *Access) applyNamedRule(seq int64, id string, rule *AccessRule) {
+	a := ac.ensureState()
 	named := make(map[string]*AccessRule, len(a.policy.named)+1)
 	maps.Copy(named, a.policy.named)
 	if named[id] = rule; rule == nil {
@@ -149,19 +156,10 @@ func (k *KB) applyNamedRule(seq int64, id string, rule *AccessRule) {
 	a.policy = Policy{Revision: seq, named: named}
 }
 
-func (k *KB) applyAccessChanged(seq int64, at time.Time, e *DocumentAccessChanged) error {
-	old := k.Document(e.ID)
-	if old == nil || old.State == StateDeleting {
-		return fmt.Errorf("document %q does not exist", e.ID)
-	}
-	d := old.clone()
-	k.setAccess(d, e.Access)
-	d.touch(seq, at)
-	k.replace(d)
-	k.account(old, d)
-	k.ensureAccess().policy.Revision = seq
-	k.changeRun(e.Site, func(r *SiteRun) { r.AccessChanged++ })
-	return nil
+// applyChanged gives a document that is being changed another rule.
+func (ac *Access) applyChanged(d *Document, e *DocumentAccessChanged, seq int64) {
+	ac.assign(d, e.Access)
+	ac.ensureState().policy.Revision = seq
 }
 
 // accessImage is the stored form of accessState. Each rule is stored once, and documents refer to it by id.
@@ -187,30 +185,30 @@ func (a *accessState) image() *accessImage {
 	return im
 }
 
-// restoreAccess links the documents of a snapshot to their rules. It must run before they are inserted.
-func (k *KB) restoreAccess(im *accessImage, docs []*Document) error {
+// restore links the documents of a snapshot to their rules. It must run before they are inserted.
+func (ac *Access) restore(im *accessImage, docs []*Document) error {
 	if im == nil {
 		im = &accessImage{}
 	} else {
-		k.ensureAccess().policy = Policy{Revision: im.Revision, named: make(map[string]*AccessRule, len(im.Named))}
-		k.access.erased, k.access.horizon = im.Erased, im.Horizon
+		ac.ensureState().policy = Policy{Revision: im.Revision, named: make(map[string]*AccessRule, len(im.Named))}
+		ac.state.erased, ac.state.horizon = im.Erased, im.Horizon
 	}
 	if slices.Contains(im.Named, nil) || slices.Contains(im.InUse, nil) {
-		return fmt.Errorf("kb: snapshot of %q: an access rule is empty", k.id)
+		return fmt.Errorf("kb: snapshot of %q: an access rule is empty", ac.owner.id)
 	}
 	for _, r := range im.Named {
-		k.access.policy.named[r.ID] = r
+		ac.state.policy.named[r.ID] = r
 	}
 	for _, r := range im.InUse {
-		k.access.use(r)
+		ac.state.use(r)
 	}
 	// A rule that the snapshot lacks becomes a reference that nobody passes.
 	for _, e := range im.Erased {
-		k.access.use(&AccessRule{ID: e.Rule}).erased++
+		ac.state.use(&AccessRule{ID: e.Rule}).erased++
 	}
 	for _, d := range docs {
 		if d != nil && d.Rule != "" {
-			k.setAccess(d, &AccessRule{ID: d.Rule})
+			ac.assign(d, &AccessRule{ID: d.Rule})
 		}
 	}
 	return nil
