@@ -42,7 +42,8 @@ func styledPage(b *core.Builder, src string, ofSite bool, styles classStyles) (H
 	}
 	styles.apply(doc)
 	head, before := readHead(doc), len(b.Blocks)
-	pruned := ofSite && dropNavigation(doc)
+	pruned := ofSite && keepArticle(doc, head)
+	pruned = ofSite && dropNavigation(doc) || pruned
 	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
 		return Head{}, err
 	}

@@ -159,9 +159,14 @@ func isCopyrightLine(text string) bool {
 }
 
 func (p *htmlPruner) drop(n *html.Node) {
+	blank(n)
+	p.dropped = true
+}
+
+// blank replaces a node by a space.
+func blank(n *html.Node) {
 	n.Parent.InsertBefore(&html.Node{Type: html.TextNode, Data: " "}, n)
 	n.Parent.RemoveChild(n)
-	p.dropped = true
 }
 
 // isNavigation tells parts of a page that are the same on every page.

@@ -43,7 +43,7 @@ func dataTable(table *html.Node) (t htmlTable, ok bool) {
 		if marks.bold && bold == at {
 			bold++
 		}
-		if columns = max(columns, n); n > 1 {
+		if columns = max(columns, n-marks.icons); n > 1 {
 			pairs++
 			if marks.key {
 				keys++
@@ -174,21 +174,26 @@ type htmlRowMarks struct {
 	head bool // they name the columns
 	bold bool // all of them are
 	key  bool // the first one names the others
+
+	icons int // cells that have only a picture, which makes no column of data
 }
 
 // tableRow reads the cells of a row.
 func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
-	cells, heads, bold, first, boldRow := 0, 0, 0, false, isBoldElement(tr)
+	cells, heads, bold, icons, first, boldRow := 0, 0, 0, 0, false, isBoldElement(tr)
 	for c := range tr.ChildNodes() {
 		if c.DataAtom != atom.Th && c.DataAtom != atom.Td || isDropped(c) {
 			continue
 		}
-		text := textOf(c)
+		text, isIcon := cellText(c)
 		g.Cell(text, spanOf(c, "colspan"), spanOf(c, "rowspan"))
 		if text == "" {
 			continue
 		}
 		isHead := c.DataAtom == atom.Th
+		if isIcon && !isHead {
+			icons++
+		}
 		shown := isHead || isAllBold(c, boldRow)
 		if cells++; cells == 1 {
 			first = isHead || strings.HasSuffix(text, ":")
@@ -202,7 +207,7 @@ func tableRow(g *core.Grid, tr *html.Node) htmlRowMarks {
 	}
 	g.EndRow()
 	head := cells > 0 && (heads == cells || tr.Parent.DataAtom == atom.Thead)
-	return htmlRowMarks{head: head, bold: cells > 0 && bold == cells && !first, key: first && !head}
+	return htmlRowMarks{head: head, bold: cells > 0 && bold == cells && !first, key: first && !head, icons: icons}
 }
 
 func isAllBold(n *html.Node, inherited bool) bool {
