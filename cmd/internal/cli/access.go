@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -107,12 +108,12 @@ func (a *app) whoamiCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.access.WhoAmI, &granaryv1.WhoAmIRequest{})
-			return out.show(res, err, func() error {
-				return out.pairs(nil, [][2]string{
+			return out.show(res, err, func() {
+				out.pairs(nil, [][2]string{
 					{"tenant", shortTenant(res.GetTenant())},
 					{"subject", res.GetSubject()},
 					{"API key", shortKey(res.GetApiKey())},
-					{"roles", firstOf(grantTexts(res.GetGrants()), "none")},
+					{"roles", cmp.Or(grantTexts(res.GetGrants()), "none")},
 					{"groups", strings.Join(res.GetScope().GetGroups(), ", ")},
 					{"filter", res.GetScope().GetFilter()},
 					{"rate limit", rateText(res.GetScope().GetCallsPerMinute())},
@@ -164,10 +165,10 @@ you can redirect it to a file or a secret manager. Its id and roles go to standa
 		if k := res.GetApiKey(); err == nil && (k.GetCallsPerMinute() != *rate || k.GetCreateScopedTokens() != *delegate) {
 			return fmt.Errorf("the server is too old for --rate-limit and --scoped-tokens, and created the key without them; run: granary key revoke %s", shortKey(k.GetName()))
 		}
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			k := res.GetApiKey()
 			out.notef("created API key %s: %s%s. Store the key now: it is not shown again", shortKey(k.GetName()), keyPermissions(k), untilText(k.GetExpireTime()))
-			return out.printf("%s\n", res.GetSecret())
+			out.printf("%s\n", res.GetSecret())
 		})
 	})
 	return cmd
@@ -205,16 +206,16 @@ func (a *app) keyGet() *cobra.Command {
 		Args:    exactArgs("ID"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.access.GetApiKey, &granaryv1.GetApiKeyRequest{Name: args[0]})
-			return out.show(res, err, func() error {
+			return out.show(res, err, func() {
 				k := res.GetApiKey()
-				return out.pairs(nil, [][2]string{
+				out.pairs(nil, [][2]string{
 					{"id", shortKey(k.GetName())},
 					{"display name", k.GetDisplayName()},
 					{"roles", keyPermissions(k)},
 					{"rate limit", rateText(k.GetCallsPerMinute())},
 					{"created", stamp(k.GetCreateTime()) + " by " + k.GetCreatedBy()},
-					{"expires", firstOf(stamp(k.GetExpireTime()), "never")},
-					{"last used", firstOf(stamp(k.GetLastUsedTime()), "never")},
+					{"expires", cmp.Or(stamp(k.GetExpireTime()), "never")},
+					{"last used", cmp.Or(stamp(k.GetLastUsedTime()), "never")},
 				})
 			})
 		}),
@@ -229,17 +230,13 @@ func (a *app) keyList() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.access.ListApiKeys, &granaryv1.ListApiKeysRequest{PageSize: listPage})
-			return out.show(all, err, func() error {
-				if len(all.GetApiKeys()) == 0 {
-					out.notef("no API keys; create one with: granary key create")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, k := range all.GetApiKeys() {
 					rows = append(rows, cells(shortKey(k.GetName()), dash(stamp(k.GetExpireTime())), dash(stamp(k.GetLastUsedTime())),
 						dash(k.GetDisplayName()), keyPermissions(k)))
 				}
-				return out.table([]string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "ROLES"}, rows)
+				out.list("no API keys; create one with: granary key create", []string{"ID", "EXPIRES", "LAST USED", "DISPLAY NAME", "ROLES"}, rows)
 			})
 		}),
 	}
@@ -254,7 +251,7 @@ func (a *app) keyRevoke() *cobra.Command {
 		Args:    exactArgs("ID"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.access.RevokeApiKey, &granaryv1.RevokeApiKeyRequest{Name: args[0]})
-			return out.show(res, err, func() error { return out.printf("revoked %s\n", shortKey(args[0])) })
+			return out.show(res, err, func() { out.printf("revoked %s\n", shortKey(args[0])) })
 		}),
 	}
 }

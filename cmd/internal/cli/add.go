@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -121,13 +122,11 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	if o.concurrency < 1 || o.concurrency > 64 {
 		return nil, usagef("--concurrency must be between 1 and 64")
 	}
-	n, err := parseEnum(granaryv1.OnDuplicate(0).Descriptor(), o.onDuplicate)
+	onDuplicate, err := parseEnumFlag[granaryv1.OnDuplicate]("--on-duplicate", o.onDuplicate)
 	if err != nil {
-		return nil, usagef("--on-duplicate: %s", err)
+		return nil, err
 	}
-	spec := &granaryv1.DocumentSpec{
-		KnowledgeBase: kbName(kb), MediaType: o.mediaType, OnDuplicate: granaryv1.OnDuplicate(n),
-	}
+	spec := &granaryv1.DocumentSpec{KnowledgeBase: kbName(kb), MediaType: o.mediaType, OnDuplicate: onDuplicate}
 	if spec.Access, err = o.access.rule(); err != nil {
 		return nil, err
 	}
@@ -142,13 +141,7 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 
 // sources finds what to add, and says what it leaves out.
 func (o *addOptions) sources(ctx context.Context, a *app, args []string) (*sourceSet, error) {
-	stdins := 0
-	for _, arg := range args {
-		if arg == "-" {
-			stdins++
-		}
-	}
-	if stdins > 1 {
+	if i := slices.Index(args, "-"); i >= 0 && slices.Contains(args[i+1:], "-") {
 		return nil, usagef("standard input (-) can be given only once")
 	}
 	if (o.id != "" || o.name != "") && len(args) > 1 {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -27,7 +28,7 @@ func hash(name string) string {
 func accept(store map[string][]byte) func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) {
 	return func(spec *granaryv1.DocumentSpec, data []byte) (*granaryv1.UploadDocumentResponse, error) {
 		doc := &granaryv1.Document{
-			Name: spec.GetKnowledgeBase() + "/documents/" + firstOf(spec.GetDocumentId(), "assigned"), DisplayName: spec.GetDisplayName(), Version: 1, State: queued,
+			Name: spec.GetKnowledgeBase() + "/documents/" + cmp.Or(spec.GetDocumentId(), "assigned"), DisplayName: spec.GetDisplayName(), Version: 1, State: queued,
 		}
 		old, there := store[spec.GetDocumentId()]
 		if there && !bytes.Equal(old, data) {
@@ -275,7 +276,7 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 
 func eventOf(id string, version int64, state granaryv1.DocumentState) *granaryv1.WatchEventsResponse {
 	e := &granaryv1.Event{
-		Revision: 7, Time: at(1), Type: "document." + strings.ToLower(stateText(state)), Document: "knowledgeBases/handbook/documents/" + id, Version: version, State: state,
+		Revision: 7, Time: at(1), Type: "document." + strings.ToLower(enumText(state)), Document: "knowledgeBases/handbook/documents/" + id, Version: version, State: state,
 	}
 	if state == failed {
 		e.Error = &granaryv1.DocumentError{Reason: "MALFORMED", Message: "not a PDF", Stage: "parse"}

@@ -143,20 +143,7 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 			return verb, added, err
 		}
 	}
-	added, err = ad.session.add(ctx, &granaryv1.DocumentSpec{
-		KnowledgeBase: ad.template.GetKnowledgeBase(),
-		DocumentId:    s.id,
-		DisplayName:   tail(s.name, maxDisplayName),
-		Origin:        s.from,
-		MediaType:     ad.template.GetMediaType(),
-		Metadata:      ad.template.GetMetadata(),
-		TypedMetadata: ad.template.GetTypedMetadata(),
-		OnDuplicate:   ad.template.GetOnDuplicate(),
-		Expiration:    ad.template.GetExpiration(),
-		DocumentTime:  ad.template.GetDocumentTime(),
-		Access:        ad.template.GetAccess(),
-		RequestId:     requestID(),
-	}, s.source)
+	added, err = ad.session.add(ctx, s.spec(ad.template), s.source)
 	switch {
 	case added.updated:
 		verb = "updated"

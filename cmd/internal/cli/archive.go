@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"io"
 	"strings"
 
@@ -19,31 +19,6 @@ func compressionFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("compression", "zstd", "compression of the archive: zstd or none")
 }
 
-func compressionOf(text string) (granaryv1.Compression, error) {
-	n, err := parseEnum(granaryv1.Compression(0).Descriptor(), text)
-	if err != nil {
-		return 0, usagef("--compression: %s", err)
-	}
-	return granaryv1.Compression(n), nil
-}
-
-// receiveArchive writes what a stream brings. A stream that breaks off is an error:
-// what was written is not an archive then.
-func receiveArchive(to io.Writer, receive func() ([]byte, error)) error {
-	for {
-		data, err := receive()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if _, err := to.Write(data); err != nil {
-			return err
-		}
-	}
-}
-
 func (a *app) kbExport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export NAME",
@@ -56,7 +31,7 @@ partial output and run it again.`,
 	}
 	compression := compressionFlag(cmd)
 	cmd.RunE = a.run(func(ctx context.Context, s *session, _ *output, args []string) error {
-		c, err := compressionOf(*compression)
+		c, err := parseEnumFlag[granaryv1.Compression]("--compression", *compression)
 		if err != nil {
 			return err
 		}
@@ -64,11 +39,7 @@ partial output and run it again.`,
 		if err != nil {
 			return err
 		}
-		defer func() { _ = stream.Close() }()
-		return receiveArchive(a.env.Stdout, func() ([]byte, error) {
-			msg, err := stream.Receive()
-			return msg.GetData(), err
-		})
+		return download(a.env.Stdout, stream)
 	})
 	return cmd
 }
@@ -84,7 +55,7 @@ archive contains no secrets: API keys are listed, but an import does not recreat
 	}
 	compression := compressionFlag(cmd)
 	cmd.RunE = a.run(func(ctx context.Context, s *session, _ *output, _ []string) error {
-		c, err := compressionOf(*compression)
+		c, err := parseEnumFlag[granaryv1.Compression]("--compression", *compression)
 		if err != nil {
 			return err
 		}
@@ -92,11 +63,7 @@ archive contains no secrets: API keys are listed, but an import does not recreat
 		if err != nil {
 			return err
 		}
-		defer func() { _ = stream.Close() }()
-		return receiveArchive(a.env.Stdout, func() ([]byte, error) {
-			msg, err := stream.Receive()
-			return msg.GetData(), err
-		})
+		return download(a.env.Stdout, stream)
 	})
 	return cmd
 }
@@ -114,31 +81,24 @@ resume an interrupted import, repeat it with the same --request-id.`,
 	check := cmd.Flags().Bool("validate-only", false, "validate the archive without importing it")
 	request := cmd.Flags().String("request-id", "", "idempotency key; reuse it to resume an import (default: random)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
-		id := *request
-		if id == "" {
-			id = requestID()
-		}
+		id := cmp.Or(*request, requestID())
 		res, err := sendArchive(ctx, s, a.env.Stdin, &granaryv1.ImportSpec{KnowledgeBaseId: strings.TrimPrefix(args[0], kbPrefix),
 			ValidateOnly: *check, RequestId: id})
-		return out.show(res, err, func() error { return out.importedKB(res, *check) })
+		return out.show(res, err, func() { out.importedKB(res, *check) })
 	})
 	return cmd
 }
 
-func (o *output) importedKB(res *granaryv1.ImportKnowledgeBaseResponse, checked bool) error {
+func (o *output) importedKB(res *granaryv1.ImportKnowledgeBaseResponse, checked bool) {
 	verb := "imported"
 	if checked {
 		verb = "the archive is valid:"
 	}
-	if err := o.printf("%s %d documents, %s of sources", verb, res.GetDocuments(), o2bytes(o, res.GetSourceBytes())); err != nil {
-		return err
-	}
+	o.printf("%s %d documents, %s of sources", verb, res.GetDocuments(), o2bytes(o, res.GetSourceBytes()))
 	if n := res.GetExpiredDocuments(); n > 0 {
-		if err := o.printf("; skipped %d expired documents", n); err != nil {
-			return err
-		}
+		o.printf("; skipped %d expired documents", n)
 	}
-	return o.printf("\n")
+	o.printf("\n")
 }
 
 // o2bytes prints a size with its unit.
@@ -155,28 +115,12 @@ func sendArchive(ctx context.Context, s *session, from io.Reader, spec *granaryv
 	if err != nil {
 		return nil, err
 	}
-	err = stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: spec}})
-	if err := sendPieces(from, err, func(data []byte) error {
-		return stream.Send(&granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data}})
-	}); err != nil {
+	err = sendParts(stream.Send, &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: spec}}, from, importPiece,
+		func(data []byte) *granaryv1.ImportKnowledgeBaseRequest {
+			return &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data}}
+		})
+	if err != nil {
 		return nil, err
 	}
 	return stream.CloseAndReceive()
-}
-
-// sendPieces sends what it reads, unless the spec before it could not be sent. A server
-// that takes no more has answered, and the answer says why.
-func sendPieces(from io.Reader, err error, send func([]byte) error) error {
-	buf := make([]byte, importPiece)
-	for err == nil {
-		var n int
-		n, err = io.ReadFull(from, buf)
-		if n > 0 && send(buf[:n]) != nil {
-			err = io.EOF
-		}
-	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil
-	}
-	return err
 }

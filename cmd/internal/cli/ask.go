@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"html"
-	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,7 +37,7 @@ listed below the answer. If no passage answers the question, the closest matches
 	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
 	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
-	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
+	user := addEndUser(cmd.Flags(), "as-", asUserUsage)
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
 		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
@@ -64,22 +64,14 @@ func ask(ctx context.Context, s *session, req *granaryv1.AskRequest, wait time.D
 	if err != nil {
 		return err
 	}
-	defer func() { _ = stream.Close() }()
-	for {
-		m, err := stream.Receive()
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
-			return context.DeadlineExceeded
-		case err != nil:
-			return err
-		}
+	err = receiveAll(stream, func(m *granaryv1.AskResponse) error {
 		watchdog.Reset(wait)
-		if err := show(m); err != nil {
-			return err
-		}
+		return show(m)
+	})
+	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
 	}
+	return err
 }
 
 // reply prints an answer.
@@ -101,15 +93,15 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 		r.hits = m.GetFound().GetHits()
 		r.noteCorrections(m.GetFound())
 	case m.GetStatement() != nil:
-		return r.statement(m.GetStatement())
+		r.statement(m.GetStatement())
 	case m.GetEnd() != nil:
-		return r.end(m.GetEnd())
+		r.end(m.GetEnd())
 	}
-	return nil
+	return r.writeErr
 }
 
 // statement prints a statement with the numbers of what it rests on.
-func (r *reply) statement(s *granaryv1.AnswerStatement) error {
+func (r *reply) statement(s *granaryv1.AnswerStatement) {
 	r.begun = true
 	text := sanitize(html.UnescapeString(s.GetText()))
 	said := strings.TrimRight(text, " \t\n")
@@ -128,26 +120,21 @@ func (r *reply) statement(s *granaryv1.AnswerStatement) error {
 	}
 	behind := text[len(strings.TrimRight(text, " \t\n")):]
 	r.joined = behind == ""
-	return r.printf("%s%s%s%s", said, between, r.paint(cyan, marks), behind)
+	r.printf("%s%s%s%s", said, between, r.paint(cyan, marks), behind)
 }
 
 // cite returns the number of a hit.
 func (r *reply) cite(hit int32) int {
-	for i, h := range r.cited {
-		if h == hit {
-			return i + 1
-		}
+	if !slices.Contains(r.cited, hit) {
+		r.cited = append(r.cited, hit)
 	}
-	r.cited = append(r.cited, hit)
-	return len(r.cited)
+	return slices.Index(r.cited, hit) + 1
 }
 
 // end prints what the numbers stand for or, without an answer, what was found instead.
-func (r *reply) end(e *granaryv1.AnswerEnd) error {
+func (r *reply) end(e *granaryv1.AnswerEnd) {
 	if r.begun {
-		if err := r.printf("\n\n"); err != nil {
-			return err
-		}
+		r.printf("\n\n")
 	}
 	if e.GetCutShort() {
 		r.notef("note: the answer was truncated at the length limit")
@@ -165,9 +152,6 @@ func (r *reply) end(e *granaryv1.AnswerEnd) error {
 			continue // from a server that does not keep its word
 		}
 		h := r.hits[hit-1]
-		if err := r.printf("%s %s  %s\n", r.paint(cyan, fmt.Sprintf("[%d]", i+1)), r.paint(bold, hitName(h)), r.paint(dim, strings.Join(hitPlace(h), " · "))); err != nil {
-			return err
-		}
+		r.printf("%s %s  %s\n", r.paint(cyan, fmt.Sprintf("[%d]", i+1)), r.paint(bold, hitName(h)), r.paint(dim, strings.Join(hitPlace(h), " · ")))
 	}
-	return nil
 }

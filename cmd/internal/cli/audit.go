@@ -85,14 +85,11 @@ func (a *app) auditList() *cobra.Command {
 			f.From = timestamppb.New(time.Now().Add(-*since))
 		}
 		all, err := s.auditEvents(ctx, of, f, *limit)
-		return out.show(all, err, func() error {
-			if err := out.auditEvents(all.GetEvents()); err != nil {
-				return err
-			}
+		return out.show(all, err, func() {
+			out.auditEvents(all.GetEvents())
 			for _, at := range all.GetLaterLives() {
 				out.notef("this name was reused; select the later tenant with --life %s", lifeText(at))
 			}
-			return nil
 		})
 	})
 }
@@ -119,11 +116,7 @@ func (s *session) auditEvents(ctx context.Context, of auditScope, f *granaryv1.A
 	return all, nil
 }
 
-func (o *output) auditEvents(list []*granaryv1.AuditEvent) error {
-	if len(list) == 0 {
-		o.notef("no audit records")
-		return nil
-	}
+func (o *output) auditEvents(list []*granaryv1.AuditEvent) {
 	var rows [][]cell
 	for _, e := range list {
 		code := cell{e.GetCode(), green}
@@ -144,7 +137,7 @@ func (o *output) auditEvents(list []*granaryv1.AuditEvent) error {
 		row := cells(stamp(e.GetTime()), who, dash(e.GetRemoteAddress()), strings.TrimSpace(what), dash(e.GetResource()))
 		rows = append(rows, append(row, code))
 	}
-	return o.table([]string{"TIME", "PRINCIPAL", "ADDRESS", "METHOD", "RESOURCE", "OUTCOME"}, rows)
+	o.list("no audit records", []string{"TIME", "PRINCIPAL", "ADDRESS", "METHOD", "RESOURCE", "OUTCOME"}, rows)
 }
 
 func (a *app) auditExport() *cobra.Command {
@@ -162,21 +155,11 @@ payloads.`,
 		if err != nil {
 			return err
 		}
-		for stream.next() {
-			if _, err := out.out.Write(stream.message().GetLines()); err != nil {
-				return err
-			}
-		}
-		return stream.err()
+		return receiveAll(stream, func(msg *granaryv1.ExportAuditResponse) error {
+			_, err := out.out.Write(msg.GetLines())
+			return err
+		})
 	})
-}
-
-// problemsError ends a verification that found something.
-type problemsError struct{ n int }
-
-// Error implements error.
-func (e problemsError) Error() string {
-	return fmt.Sprintf("audit log verification failed: %d problems", e.n)
 }
 
 func (a *app) auditVerify() *cobra.Command {
@@ -213,11 +196,7 @@ and hash of the latest checkpoint elsewhere and pass them with --expect when you
 		if *keys == "" {
 			return usagef("--from-export requires --public-key: the keys inside an export cannot be trusted")
 		}
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
-		return out.verifyFile(*file, *keys, *expect)
+		return a.local(func(_ context.Context, out *output, _ []string) error { return out.verifyFile(*file, *keys, *expect) })(c, args)
 	}
 	return cmd
 }
@@ -262,23 +241,19 @@ func (o *output) verifyFile(file, keyFile, expect string) error {
 
 // auditReport prints what was found; an error when something is wrong.
 func (o *output) auditReport(r *granaryv1.AuditReport) error {
-	err := o.show(r, nil, func() error { return o.auditReportText(r) })
+	err := o.show(r, nil, func() { o.auditReportText(r) })
 	if n := len(r.GetProblems()) + int(r.GetMoreProblems()); err == nil && n > 0 {
-		return problemsError{n}
+		return fmt.Errorf("audit log verification failed: %d problems", n)
 	}
 	return err
 }
 
-func (o *output) auditReportText(r *granaryv1.AuditReport) error {
+func (o *output) auditReportText(r *granaryv1.AuditReport) {
 	for _, p := range r.GetProblems() {
-		if err := o.printf("%s\n", o.paint(red, oneLine(fmt.Sprintf("%s %d: %s", p.GetChain(), p.GetSequence(), p.GetWhat())))); err != nil {
-			return err
-		}
+		o.printf("%s\n", o.paint(red, oneLine(fmt.Sprintf("%s %d: %s", p.GetChain(), p.GetSequence(), p.GetWhat()))))
 	}
 	if len(r.GetProblems()) == 0 {
-		if err := o.printf("%s\n", o.paint(green, "the audit log is intact")); err != nil {
-			return err
-		}
+		o.printf("%s\n", o.paint(green, "the audit log is intact"))
 	}
 	last := "-"
 	if r.GetLastCheckpoint() > 0 {
@@ -299,7 +274,7 @@ func (o *output) auditReportText(r *granaryv1.AuditReport) error {
 	for _, e := range r.GetErasures() {
 		pairs = append(pairs, [2]string{"erased", fmt.Sprintf("%s up to %d", e.GetChain(), e.GetSequence())})
 	}
-	return o.pairs(nil, pairs)
+	o.pairs(nil, pairs)
 }
 
 // lifeText is a life as --life takes it.
@@ -316,7 +291,7 @@ number:hash. Store it outside Granary to detect a rollback of the database later
 	}
 	return a.audited(cmd, func(ctx context.Context, s *session, out *output, of auditScope) error {
 		c, err := s.checkpoint(ctx, of)
-		return out.show(c, err, func() error { return out.printf("%d:%x\n", c.GetNumber(), c.GetHash()) })
+		return out.show(c, err, func() { out.printf("%d:%x\n", c.GetNumber(), c.GetHash()) })
 	})
 }
 
@@ -331,6 +306,7 @@ func (a *app) auditKey() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return out.printf("%s", c.GetPublicKeys())
+		out.printf("%s", c.GetPublicKeys())
+		return nil
 	})
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -122,11 +121,7 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 	}
 	key := addKeyFlags(cmd)
 	cmd.Flags().BoolVar(&a.flags.json, "json", false, "print the summary as JSON")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.local(func(ctx context.Context, out *output, args []string) error {
 		keys, err := key.keyring(a.env)
 		if err != nil {
 			return backupFailure(err)
@@ -137,9 +132,9 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 		}
 		var summary *backup.Summary
 		if args[0] == "-" {
-			summary, err = verifyStream(cmd.Context(), a.env.Stdin, keys)
+			summary, err = verifyStream(ctx, a.env.Stdin, keys)
 		} else {
-			summary, err = verifyFile(cmd.Context(), out, file, keys)
+			summary, err = verifyFile(ctx, out, file, keys)
 		}
 		if err != nil {
 			return backupFailure(err)
@@ -148,7 +143,7 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 			return out.backupSummary(summary, "the backup is intact; pass --master-key-file to check the key and the signature too")
 		}
 		return out.backupSummary(summary, "the backup is intact and authentic, and the master key fits")
-	}
+	})
 	return cmd
 }
 
@@ -195,25 +190,23 @@ func backupFailure(err error) error {
 // backupSummary prints what a backup holds, and then the verdict.
 func (o *output) backupSummary(s *backup.Summary, verdict string) error {
 	if o.json {
-		raw, err := json.Marshal(s)
-		if err != nil {
-			return err
-		}
-		return o.rawJSON(raw)
+		return o.value(s)
 	}
 	keys := strings.Join(s.MasterKeyIDs, ", ")
 	if s.KMS != "" {
 		keys += " (wrapped by " + s.KMS + ")"
 	}
-	err := o.printf("created:     %s\nserver:      granary %s, %s store\nsize:        %s\nmaster keys: %s\ntenants:     %d\n\n",
+	o.printf("created:     %s\nserver:      granary %s, %s store\nsize:        %s\nmaster keys: %s\ntenants:     %d\n\n",
 		s.Created.Format(time.RFC3339), oneLine(s.ServerVersion), oneLine(s.Store), o2bytes(o, s.Bytes), oneLine(keys), len(s.Tenants))
 	var rows [][]cell
 	for _, t := range s.Tenants {
 		rows = append(rows, cells(oneLine(t.ID), fmt.Sprint(t.Documents), fmt.Sprint(t.Chunks), fmt.Sprint(t.Vectors), o.bytesText(t.SourceBytes),
 			fmt.Sprint(t.AuditRecords), fmt.Sprint(t.Receipts), dash(oneLine(strings.Join(t.KnowledgeBases, ",")))))
 	}
-	if err == nil && len(rows) > 0 {
-		err = errors.Join(o.table([]string{"TENANT", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES", "AUDIT", "RECEIPTS", "KNOWLEDGE BASES"}, rows), o.printf("\n"))
+	if len(rows) > 0 {
+		o.table([]string{"TENANT", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES", "AUDIT", "RECEIPTS", "KNOWLEDGE BASES"}, rows)
+		o.printf("\n")
 	}
-	return errors.Join(err, o.printf("%s\n", verdict))
+	o.printf("%s\n", verdict)
+	return nil
 }

@@ -104,7 +104,9 @@ A restore brings back data that was erased and API keys that were revoked after 
 			return backupFailure(err)
 		}
 		if o.tenant == "" && o.kb == "" {
-			return backupFailure(a.restoreAll(cmd.Context(), o))
+			return a.local(func(ctx context.Context, out *output, _ []string) error {
+				return backupFailure(a.restoreAll(ctx, out, o))
+			})(cmd, args)
 		}
 		return a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			return backupFailure(restorePart(ctx, s, out, o))
@@ -129,9 +131,9 @@ func (o *restoreOptions) checkForFullRestore(env Env) error {
 }
 
 // restoreAll restores into an empty store.
-func (a *app) restoreAll(ctx context.Context, o *restoreOptions) error {
-	out, err := a.output()
-	if err = cmp.Or(err, o.checkForFullRestore(a.env)); err != nil {
+func (a *app) restoreAll(ctx context.Context, out *output, o *restoreOptions) error {
+	err := o.checkForFullRestore(a.env)
+	if err != nil {
 		return err
 	}
 	database := postgres.Config{URL: postgres.Secret(o.store)}

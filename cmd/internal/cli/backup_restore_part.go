@@ -37,7 +37,7 @@ func restorePart(ctx context.Context, s *session, out *output, o *restoreOptions
 		}
 		return err
 	})
-	return out.show(res, err, func() error { return out.restoredPart(res, o.kb == "") })
+	return out.show(res, err, func() { out.restoredPart(res, o.kb == "") })
 }
 
 // spec finds what to restore in a backup.
@@ -120,17 +120,15 @@ func (send messageWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (o *output) restoredPart(res *granaryv1.RestoreBackupResponse, wholeTenant bool) error {
+func (o *output) restoredPart(res *granaryv1.RestoreBackupResponse, wholeTenant bool) {
 	tenant := shortTenant(res.GetTenant())
-	var err error
 	for _, k := range res.GetKnowledgeBases() {
-		err = errors.Join(err, o.printf("restored knowledge base %s/%s: %d documents, %d chunks\n", tenant, shortKB(k.GetName()), k.GetDocuments(), k.GetChunks()))
+		o.printf("restored knowledge base %s/%s: %d documents, %d chunks\n", tenant, shortKB(k.GetName()), k.GetDocuments(), k.GetChunks())
 	}
 	if wholeTenant {
-		err = errors.Join(err, o.printf("restored tenant %s\n", tenant))
+		o.printf("restored tenant %s\n", tenant)
 	}
 	for _, warning := range res.GetWarnings() {
 		o.notef("%s", sanitize(warning))
 	}
-	return err
 }

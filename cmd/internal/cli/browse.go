@@ -26,21 +26,17 @@ func (a *app) suggestCommand() *cobra.Command {
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req.KnowledgeBase, req.Query, req.AsUser = kbName(args[0]), strings.Join(args[1:], " "), user()
 		res, err := call(ctx, s, s.search.Suggest, req)
-		return out.show(res, err, func() error { return out.suggestions(res.GetSuggestions()) })
+		return out.show(res, err, func() { out.suggestions(res.GetSuggestions()) })
 	})
 	return cmd
 }
 
-func (o *output) suggestions(list []*granaryv1.Suggestion) error {
-	if len(list) == 0 {
-		o.notef("no suggestions")
-		return nil
-	}
+func (o *output) suggestions(list []*granaryv1.Suggestion) {
 	var rows [][]cell
 	for _, s := range list {
-		rows = append(rows, cells(flagName(shortEnum(s.GetKind().Descriptor(), s.GetKind().Number())), shortDoc(s.GetDocument()), s.GetText()))
+		rows = append(rows, cells(flagName(enumText(s.GetKind())), shortDoc(s.GetDocument()), s.GetText()))
 	}
-	return o.table([]string{"KIND", "DOCUMENT", "TEXT"}, rows)
+	o.list("no suggestions", []string{"KIND", "DOCUMENT", "TEXT"}, rows)
 }
 
 func (a *app) facetsCommand() *cobra.Command {
@@ -62,12 +58,12 @@ func (a *app) facetsCommand() *cobra.Command {
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req.KnowledgeBase, req.Fields, req.AsUser = kbName(args[0]), args[1:], user()
 		res, err := call(ctx, s, s.search.ListFacets, req)
-		return out.show(res, err, func() error { return out.facets(res) })
+		return out.show(res, err, func() { out.facets(res) })
 	})
 	return cmd
 }
 
-func (o *output) facets(res *granaryv1.ListFacetsResponse) error {
+func (o *output) facets(res *granaryv1.ListFacetsResponse) {
 	o.notef("counted %s", plural(int(res.GetDocumentCount()), "document"))
 	if res.GetMoreFields() {
 		o.notef("note: only the most frequent metadata keys are shown")
@@ -81,9 +77,5 @@ func (o *output) facets(res *granaryv1.ListFacetsResponse) error {
 			o.notef("note: %s has %d values; showing %d (see --limit)", oneLine(f.GetField()), f.GetValueCount(), shown)
 		}
 	}
-	if len(rows) == 0 {
-		o.notef("no values")
-		return nil
-	}
-	return o.table([]string{"FIELD", "DOCUMENTS", "VALUE"}, rows)
+	o.list("no values", []string{"FIELD", "DOCUMENTS", "VALUE"}, rows)
 }

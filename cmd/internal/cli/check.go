@@ -36,24 +36,20 @@ embedding again, and removes the orphans.`,
 			}
 			out.notef("%s chunks written, %s remaining", out.number(sum.GetWrittenChunks()), out.number(sum.GetMissingChunks()))
 		}
-		return out.show(sum, nil, func() error { return out.checked(sum) })
+		return out.show(sum, nil, func() { out.checked(sum) })
 	})
 	return cmd
 }
 
-func (o *output) checked(r *granaryv1.CheckKnowledgeBaseResponse) error {
+func (o *output) checked(r *granaryv1.CheckKnowledgeBaseResponse) {
 	if r.GetVectors() == "embedded" && r.GetDocuments() == 0 {
 		o.notef("nothing to check: this knowledge base keeps its vectors in the built-in index, not in Qdrant")
-		return nil
+		return
 	}
-	err := o.pairs(nil, [][2]string{{"vector store", r.GetVectors()}, {"documents", o.number(r.GetDocuments())}, {"chunks", o.number(r.GetChunks())},
+	o.pairs(nil, [][2]string{{"vector store", r.GetVectors()}, {"documents", o.number(r.GetDocuments())}, {"chunks", o.number(r.GetChunks())},
 		{"missing", o.number(r.GetMissingChunks())}, {"orphaned", o.number(r.GetLeftOverChunks())},
 		{"written", o.number(r.GetWrittenChunks())}, {"removed", o.number(r.GetRemovedChunks())}})
-	if err != nil {
-		return err
-	}
 	if n := r.GetMissingDocuments(); n > 0 {
 		o.notef("%s documents are missing vectors, including %s", o.number(n), strings.Join(r.GetMissing(), ", "))
 	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -95,19 +96,14 @@ func (a *app) run(body clientRun) func(*cobra.Command, []string) error {
 }
 
 func (a *app) runWith(from credential, body clientRun) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
+	return a.local(func(ctx context.Context, out *output, args []string) error {
 		s, err := a.connect(from)
 		if err != nil {
 			return err
 		}
 		defer s.transport.close()
-		ctx := cmd.Context()
 		return s.explain(ctx, body(ctx, s, out, args))
-	}
+	})
 }
 
 // connect prepares a session; nothing is sent yet.
@@ -130,13 +126,7 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	}
 	address := addressOf(server)
 	tr := newTransport(address)
-	s := &session{
-		server:    strings.TrimRight(server.Redacted(), "/"),
-		token:     found,
-		timeout:   a.flags.timeout,
-		transport: tr,
-		sleep:     a.env.Sleep,
-	}
+
 	hc := &http.Client{
 		Transport: tr,
 		// An API does not redirect; following could carry the token elsewhere.
@@ -144,31 +134,38 @@ func (a *app) session(server *url.URL, found foundToken) (*session, error) {
 	}
 	client := connect.NewClient(
 		connecthttp.NewTransport(hc, address, connecthttp.WithReadMaxBytes(maxResponse)), authorize(found.text))
-	s.kbs = granaryv1connect.NewKnowledgeBaseServiceClient(client)
-	s.docs = granaryv1connect.NewDocumentServiceClient(client)
-	s.sites = granaryv1connect.NewSiteServiceClient(client)
-	s.sources = granaryv1connect.NewConnectorServiceClient(client)
-	s.drafts = granaryv1connect.NewDraftServiceClient(client)
-	s.search = granaryv1connect.NewSearchServiceClient(client)
-	s.answers = granaryv1connect.NewAskServiceClient(client)
-	s.quality = granaryv1connect.NewQualityServiceClient(client)
-	s.events = granaryv1connect.NewEventServiceClient(client)
-	s.tenants = granaryv1connect.NewTenantServiceClient(client)
-	s.erasure = granaryv1connect.NewErasureServiceClient(client)
-	s.files = granaryv1connect.NewFileServiceClient(client)
-	s.archive = granaryv1connect.NewArchiveServiceClient(client)
-	s.cluster = granaryv1connect.NewClusterServiceClient(client)
-	s.audit = granaryv1connect.NewAuditServiceClient(client)
-	s.audits = granaryv1connect.NewAuditAdminServiceClient(client)
-	s.keys = granaryv1connect.NewEncryptionServiceClient(client)
-	s.access = granaryv1connect.NewAccessServiceClient(client)
-	s.rules = granaryv1connect.NewAccessRuleServiceClient(client)
-	s.groups = granaryv1connect.NewGroupServiceClient(client)
-	s.admin = granaryv1connect.NewTenantAdminServiceClient(client)
-	s.bucket = granaryv1connect.NewBucketServiceClient(client)
-	s.backups = granaryv1connect.NewBackupServiceClient(client)
-	s.hooks = granaryv1connect.NewWebhookServiceClient(client)
-	return s, nil
+	return &session{
+		server:    strings.TrimRight(server.Redacted(), "/"),
+		token:     found,
+		timeout:   a.flags.timeout,
+		transport: tr,
+		sleep:     a.env.Sleep,
+
+		kbs:     granaryv1connect.NewKnowledgeBaseServiceClient(client),
+		docs:    granaryv1connect.NewDocumentServiceClient(client),
+		sites:   granaryv1connect.NewSiteServiceClient(client),
+		sources: granaryv1connect.NewConnectorServiceClient(client),
+		drafts:  granaryv1connect.NewDraftServiceClient(client),
+		search:  granaryv1connect.NewSearchServiceClient(client),
+		answers: granaryv1connect.NewAskServiceClient(client),
+		quality: granaryv1connect.NewQualityServiceClient(client),
+		events:  granaryv1connect.NewEventServiceClient(client),
+		tenants: granaryv1connect.NewTenantServiceClient(client),
+		erasure: granaryv1connect.NewErasureServiceClient(client),
+		files:   granaryv1connect.NewFileServiceClient(client),
+		archive: granaryv1connect.NewArchiveServiceClient(client),
+		cluster: granaryv1connect.NewClusterServiceClient(client),
+		audit:   granaryv1connect.NewAuditServiceClient(client),
+		audits:  granaryv1connect.NewAuditAdminServiceClient(client),
+		keys:    granaryv1connect.NewEncryptionServiceClient(client),
+		access:  granaryv1connect.NewAccessServiceClient(client),
+		rules:   granaryv1connect.NewAccessRuleServiceClient(client),
+		groups:  granaryv1connect.NewGroupServiceClient(client),
+		admin:   granaryv1connect.NewTenantAdminServiceClient(client),
+		bucket:  granaryv1connect.NewBucketServiceClient(client),
+		backups: granaryv1connect.NewBackupServiceClient(client),
+		hooks:   granaryv1connect.NewWebhookServiceClient(client),
+	}, nil
 }
 
 // authorize puts the token on every call.
@@ -192,3 +189,14 @@ func call[Req, Res any](ctx context.Context, s *session, rpc func(context.Contex
 
 // requestID makes a change safe to repeat.
 func requestID() string { return uuid.NewString() }
+
+// local wraps a command that prints, and connects by itself or not at all.
+func (a *app) local(body func(ctx context.Context, out *output, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		out, err := a.output()
+		if err != nil {
+			return err
+		}
+		return cmp.Or(body(cmd.Context(), out, args), out.writeErr)
+	}
+}

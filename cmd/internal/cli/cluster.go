@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -56,7 +57,7 @@ adds versions, all addresses and process start times.`,
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := s.nodes(ctx)
-			return out.show(all, err, func() error { return out.nodes(all.GetNodes()) })
+			return out.show(all, err, func() { out.nodes(all.GetNodes()) })
 		}),
 	}
 }
@@ -67,7 +68,7 @@ func (s *session) nodes(ctx context.Context) (*granaryv1.ListNodesResponse, erro
 }
 
 // nodes prints a table. Where a terminal cuts what is wrong with a node, cluster health has all of it.
-func (o *output) nodes(nodes []*granaryv1.Node) error {
+func (o *output) nodes(nodes []*granaryv1.Node) {
 	var rows [][]cell
 	for _, n := range nodes {
 		name := cell{text: shortNode(n.GetName())}
@@ -76,15 +77,15 @@ func (o *output) nodes(nodes []*granaryv1.Node) error {
 		}
 		health := cell{"ok", green}
 		if !n.GetHealthy() {
-			health = cell{firstOf(strings.Join(n.GetProblems(), "; "), "unhealthy"), red}
+			health = cell{cmp.Or(strings.Join(n.GetProblems(), "; "), "unhealthy"), red}
 		}
-		row := []cell{name, {nodeStateText(n.GetState()), nodeStateStyle(n.GetState())}}
+		row := []cell{name, {enumText(n.GetState()), nodeStateStyle(n.GetState())}}
 		row = append(row, cells(gossipText(n.GetGossip()), dash(n.GetZone()), dash(strings.Join(n.GetRoles(), ",")),
 			fmt.Sprintf("%.2f", n.GetLoad()), fmt.Sprint(n.GetPartitions()), fmt.Sprint(n.GetActivations()),
 			dash(shortDuration(n.GetLeaseAge())), dash(n.GetApiAddress()))...)
 		rows = append(rows, append(row, health))
 	}
-	return o.table([]string{"NAME", "STATE", "GOSSIP", "ZONE", "ROLES", "LOAD", "PARTITIONS", "GRAINS", "LEASE", "API", "HEALTH"}, rows)
+	o.table([]string{"NAME", "STATE", "GOSSIP", "ZONE", "ROLES", "LOAD", "PARTITIONS", "GRAINS", "LEASE", "API", "HEALTH"}, rows)
 }
 
 func (a *app) clusterView() *cobra.Command {
@@ -98,32 +99,28 @@ tenant and knowledge base.`,
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.GetView, &granaryv1.GetViewRequest{})
-			return out.show(res, err, func() error { return out.view(res.GetView()) })
+			return out.show(res, err, func() { out.view(res.GetView()) })
 		}),
 	}
 }
 
-func (o *output) view(v *granaryv1.ClusterView) error {
+func (o *output) view(v *granaryv1.ClusterView) {
 	moving := "no"
 	if v.GetRound() > 0 {
 		moving = fmt.Sprintf("step %d of %d", v.GetRound(), v.GetRoundCount())
 	}
-	if err := o.pairs(nil, [][2]string{
+	o.pairs(nil, [][2]string{
 		{"version", fmt.Sprint(v.GetVersion())},
 		{"committed", stamp(v.GetCommitTime())},
 		{"moving partitions", moving},
 		{"fingerprint", v.GetFingerprint()},
-	}); err != nil {
-		return err
-	}
+	})
 	var members [][]cell
 	for _, m := range v.GetMembers() {
-		members = append(members, append([]cell{{text: shortNode(m.GetNode())}, {nodeStateText(m.GetState()), nodeStateStyle(m.GetState())}},
+		members = append(members, append([]cell{{text: shortNode(m.GetNode())}, {enumText(m.GetState()), nodeStateStyle(m.GetState())}},
 			cells(dash(m.GetZone()), dash(m.GetAddress()), m.GetId())...))
 	}
-	if err := o.section([]string{"NODE", "STATE", "ZONE", "ADDRESS", "ID"}, members); err != nil {
-		return err
-	}
+	o.section([]string{"NODE", "STATE", "ZONE", "ADDRESS", "ID"}, members)
 	var overrides [][]cell
 	for _, r := range v.GetOverrides() {
 		by := "operator"
@@ -132,18 +129,16 @@ func (o *output) view(v *granaryv1.ClusterView) error {
 		}
 		overrides = append(overrides, cells(shortTenant(r.GetTenant()), shortNode(r.GetNode()), by))
 	}
-	return o.section([]string{"RELOCATED TENANT", "NODE", "BY"}, overrides)
+	o.section([]string{"RELOCATED TENANT", "NODE", "BY"}, overrides)
 }
 
 // section prints a table below an empty line, and nothing when there are no rows.
-func (o *output) section(header []string, rows [][]cell) error {
+func (o *output) section(header []string, rows [][]cell) {
 	if len(rows) == 0 {
-		return nil
+		return
 	}
-	if err := o.printf("\n"); err != nil {
-		return err
-	}
-	return o.table(header, rows)
+	o.printf("\n")
+	o.table(header, rows)
 }
 
 func (a *app) clusterHealth() *cobra.Command {
@@ -159,42 +154,36 @@ code is 0 only for OK.`,
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.GetClusterHealth, &granaryv1.GetClusterHealthRequest{})
-			err = out.show(res, err, func() error { return out.health(res.GetHealth()) })
+			err = out.show(res, err, func() { out.health(res.GetHealth()) })
 			if state := res.GetHealth().GetState(); err == nil && state != granaryv1.HealthState_HEALTH_STATE_OK {
-				return &failure{message: "the cluster is " + healthText(state)}
+				return &failure{message: "the cluster is " + enumText(state)}
 			}
 			return err
 		}),
 	}
 }
 
-func (o *output) health(h *granaryv1.ClusterHealth) error {
-	if err := o.printf("%s  %d active nodes, view %d\n", o.paint(healthStyle(h.GetState()), healthText(h.GetState())),
-		h.GetActiveMembers(), h.GetViewVersion()); err != nil {
-		return err
-	}
+func (o *output) health(h *granaryv1.ClusterHealth) {
+	o.printf("%s  %d active nodes, view %d\n", o.paint(healthStyle(h.GetState()), enumText(h.GetState())),
+		h.GetActiveMembers(), h.GetViewVersion())
 	var rows [][]cell
 	for _, p := range h.GetProblems() {
 		count := "-"
 		if p.GetCount() > 0 {
 			count = fmt.Sprint(p.GetCount())
 		}
-		rows = append(rows, append([]cell{{healthText(p.GetState()), healthStyle(p.GetState())}},
+		rows = append(rows, append([]cell{{enumText(p.GetState()), healthStyle(p.GetState())}},
 			cells(p.GetReason(), dash(shortNode(p.GetNode())), count, p.GetMessage())...))
 	}
-	if err := o.section([]string{"STATE", "REASON", "NODE", "COUNT", "MESSAGE"}, rows); err != nil {
-		return err
-	}
+	o.section([]string{"STATE", "REASON", "NODE", "COUNT", "MESSAGE"}, rows)
 	rows = nil
 	for _, b := range h.GetBreakers() {
 		rows = append(rows, append(cells(b.GetService()+":"+b.GetOperation(), dash(shortNode(b.GetNode()))),
-			append([]cell{{shortEnum(b.GetState().Descriptor(), b.GetState().Number()), yellow}},
+			append([]cell{{enumText(b.GetState()), yellow}},
 				cells(stamp(b.GetSinceTime()), stamp(b.GetNextTryTime()), dash(b.GetLastFailure()))...)...))
 	}
-	return o.section([]string{"BREAKER", "NODE", "STATE", "SINCE", "NEXT RETRY", "LAST FAILURE"}, rows)
+	o.section([]string{"BREAKER", "NODE", "STATE", "SINCE", "NEXT RETRY", "LAST FAILURE"}, rows)
 }
-
-func nodeStateText(s granaryv1.NodeState) string { return shortEnum(s.Descriptor(), s.Number()) }
 
 func nodeStateStyle(s granaryv1.NodeState) style {
 	switch s {
@@ -213,10 +202,8 @@ func gossipText(s granaryv1.GossipState) string {
 	if s == granaryv1.GossipState_GOSSIP_STATE_UNSPECIFIED {
 		return "-"
 	}
-	return shortEnum(s.Descriptor(), s.Number())
+	return enumText(s)
 }
-
-func healthText(s granaryv1.HealthState) string { return shortEnum(s.Descriptor(), s.Number()) }
 
 func healthStyle(s granaryv1.HealthState) style {
 	switch s {
@@ -230,7 +217,7 @@ func healthStyle(s granaryv1.HealthState) style {
 }
 
 // dash stands where a table has nothing to say, so that columns can be counted.
-func dash(text string) string { return firstOf(text, "-") }
+func dash(text string) string { return cmp.Or(text, "-") }
 
 // shortDuration prints a duration as people read it, "" when it is unknown.
 func shortDuration(d *durationpb.Duration) string {
@@ -238,10 +225,8 @@ func shortDuration(d *durationpb.Duration) string {
 		return ""
 	}
 	t := d.AsDuration()
-	switch {
-	case t < time.Minute:
+	if t < time.Minute {
 		return t.Round(100 * time.Millisecond).String()
-	default:
-		return t.Round(time.Second).String()
 	}
+	return t.Round(time.Second).String()
 }

@@ -20,35 +20,28 @@ and the action to take. Standard output is empty if there are none.`,
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.GetAdvice, &granaryv1.GetAdviceRequest{})
-			return out.show(res, err, func() error {
+			return out.show(res, err, func() {
 				for _, n := range res.GetUnreachableNodes() {
 					out.notef("node %s is unreachable", shortNode(n))
 				}
 				if len(res.GetAdvice()) == 0 {
 					out.notef("no recommendations")
 				}
-				return out.advice(res.GetAdvice())
+				out.advice(res.GetAdvice())
 			})
 		}),
 	}
 }
 
-func (o *output) advice(all []*granaryv1.Advice) error {
+func (o *output) advice(all []*granaryv1.Advice) {
 	for i, a := range all {
 		if i > 0 {
-			if err := o.printf("\n"); err != nil {
-				return err
-			}
+			o.printf("\n")
 		}
-		if err := o.printf("%s  %s\n  %s\n  %s\n", o.paint(yellow, oneLine(a.GetReason())), dash(oneLine(a.GetSubject())), oneLine(a.GetFigure()),
-			oneLine(a.GetMessage())); err != nil {
-			return err
-		}
+		o.printf("%s  %s\n  %s\n  %s\n", o.paint(yellow, oneLine(a.GetReason())), dash(oneLine(a.GetSubject())), oneLine(a.GetFigure()),
+			oneLine(a.GetMessage()))
 		if a.GetCommand() != "" {
-			if err := o.printf("  %s\n", o.paint(bold, oneLine(a.GetCommand()))); err != nil {
-				return err
-			}
+			o.printf("  %s\n", o.paint(bold, oneLine(a.GetCommand())))
 		}
 	}
-	return nil
 }

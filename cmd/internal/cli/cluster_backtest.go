@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"time"
 
@@ -30,29 +30,21 @@ error of the 15-minute forecast; LAST VALUE and PREVIOUS DAY are the errors of t
 	days := cmd.Flags().Int("days", 30, "number of days to simulate")
 	seed := cmd.Flags().Uint64("seed", 1, "random seed; the same seed generates the same load")
 	start := cmd.Flags().Duration("start", time.Minute, "startup time of a new instance")
-	cmd.RunE = func(*cobra.Command, []string) error {
+	cmd.RunE = a.local(func(_ context.Context, out *output, _ []string) error {
 		switch {
 		case *days < 2 || *days > backtestDays:
 			return usagef("--days must be between 2 and %d", backtestDays)
 		case *start < 0 || *start > time.Hour:
 			return usagef("--start must be between 0 and 1h")
 		}
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
 		return out.backtest(backtest.Compare(*seed, *days, *start))
-	}
+	})
 	return cmd
 }
 
 func (o *output) backtest(all []backtest.Comparison) error {
 	if o.json {
-		raw, err := json.Marshal(all)
-		if err != nil {
-			return fmt.Errorf("encode the result: %w", err)
-		}
-		return o.rawJSON(raw)
+		return o.value(all)
 	}
 	share := func(v float64) string { return fmt.Sprintf("%.3f %%", 100*v) }
 	var rows [][]cell
@@ -60,5 +52,6 @@ func (o *output) backtest(all []backtest.Comparison) error {
 		rows = append(rows, cells(c.Load, fmt.Sprintf("%.0f", c.Granary.Hours), fmt.Sprintf("%.0f", c.HPA.Hours), share(c.Granary.Slow), share(c.HPA.Slow),
 			fmt.Sprintf("%.1f %%", 100*c.Errors.Forecast), fmt.Sprintf("%.1f %%", 100*c.Errors.AsNow), fmt.Sprintf("%.1f %%", 100*c.Errors.AsYesterday)))
 	}
-	return o.table([]string{"LOAD", "COST", "HPA", "SLOW", "HPA", "ERROR", "LAST VALUE", "PREVIOUS DAY"}, rows)
+	o.table([]string{"LOAD", "COST", "HPA", "SLOW", "HPA", "ERROR", "LAST VALUE", "PREVIOUS DAY"}, rows)
+	return nil
 }

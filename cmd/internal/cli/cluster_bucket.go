@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -33,14 +31,15 @@ func (a *app) bucketStatus() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.bucket.GetBucket, &granaryv1.GetBucketRequest{})
-			return out.show(res, err, func() error { return out.bucketStatus(res) })
+			return out.show(res, err, func() { out.bucketStatus(res) })
 		}),
 	}
 }
 
-func (o *output) bucketStatus(b *granaryv1.GetBucketResponse) error {
+func (o *output) bucketStatus(b *granaryv1.GetBucketResponse) {
 	if b.GetLocation() == "" && b.GetProblem() == "" {
-		return o.printf("no bucket is configured; all source files are in the database\n")
+		o.printf("no bucket is configured; all source files are in the database\n")
+		return
 	}
 	state, uploads := "available", "database"
 	if b.GetProblem() != "" {
@@ -49,15 +48,14 @@ func (o *output) bucketStatus(b *granaryv1.GetBucketResponse) error {
 	if b.GetReceivesUploads() {
 		uploads = "bucket"
 	}
-	err := o.printf("bucket:     %s\nstate:      %s\nuploads to: %s\nfiles:      %d (%s)\nuploading:  %d\nto delete:  %d\n",
+	o.printf("bucket:     %s\nstate:      %s\nuploads to: %s\nfiles:      %d (%s)\nuploading:  %d\nto delete:  %d\n",
 		dash(oneLine(b.GetLocation())), state, uploads, b.GetObjectCount(), o2bytes(o, b.GetObjectBytes()), b.GetUploadingCount(), b.GetDeletedCount())
 	if n := b.GetInheritedCount(); n > 0 {
-		err = errors.Join(err, o.printf("inherited:  %d\n", n))
+		o.printf("inherited:  %d\n", n)
 	}
 	for _, warning := range b.GetWarnings() {
-		err = errors.Join(err, o.printf("warning:    %s\n", oneLine(warning)))
+		o.printf("warning:    %s\n", oneLine(warning))
 	}
-	return err
 }
 
 func (a *app) bucketMove() *cobra.Command {
@@ -82,13 +80,12 @@ back, set bucket.uploads to database on all nodes, so that no new files go to th
 		if err != nil {
 			return err
 		}
-		defer func() { _ = stream.Close() }()
 		describe := func(p *granaryv1.MoveSourcesResponse) string {
 			return fmt.Sprintf("%d of %d files checked, %d moved to the %s (%s)", p.GetCheckedCount(), max(p.GetTotalCount(), p.GetCheckedCount()),
 				p.GetMovedCount(), *to, o2bytes(out, p.GetMovedBytes()))
 		}
-		res, err := followProgress(out, stream.Receive, describe)
-		if err := out.show(res, err, func() error { return out.printf("%s\n", describe(res)) }); err != nil || res.GetDamagedCount() == 0 {
+		res, err := followProgress(out, stream, describe)
+		if err := out.show(res, err, func() { out.printf("%s\n", describe(res)) }); err != nil || res.GetDamagedCount() == 0 {
 			return err
 		}
 		return fmt.Errorf("%d damaged files were not moved; see the server log", res.GetDamagedCount())
@@ -97,20 +94,15 @@ back, set bucket.uploads to database on all nodes, so that no new files go to th
 }
 
 // followProgress prints each message of a stream except the last to standard error, and returns the last.
-func followProgress[T any](out *output, receive func() (*T, error), describe func(*T) string) (last *T, err error) {
-	for {
-		next, err := receive()
-		if errors.Is(err, io.EOF) {
-			return last, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+func followProgress[T any](out *output, stream serverStream[*T], describe func(*T) string) (last *T, err error) {
+	err = receiveAll(stream, func(next *T) error {
 		if last != nil && !out.json {
 			out.notef("%s", describe(last))
 		}
 		last = next
-	}
+		return nil
+	})
+	return last, err
 }
 
 func (a *app) bucketSweep() *cobra.Command {
@@ -131,13 +123,12 @@ later restored to an earlier time lacks the deleted objects.`,
 		if err != nil {
 			return err
 		}
-		defer func() { _ = stream.Close() }()
 		describe := func(p *granaryv1.SweepBucketResponse) string {
 			return fmt.Sprintf("%d objects listed, %d orphans found, %d objects deleted, %d multipart uploads aborted",
 				p.GetListedCount(), p.GetOrphanCount(), p.GetDeletedCount(), p.GetAbortedCount())
 		}
-		res, err := followProgress(out, stream.Receive, describe)
-		return out.show(res, err, func() error { return out.printf("%s\n", describe(res)) })
+		res, err := followProgress(out, stream, describe)
+		return out.show(res, err, func() { out.printf("%s\n", describe(res)) })
 	})
 	return cmd
 }
@@ -160,7 +151,7 @@ again afterwards, it loses source files.`,
 			}
 		}
 		res, err := call(ctx, s, s.bucket.AdoptBucket, &granaryv1.AdoptBucketRequest{})
-		return out.show(res, err, func() error { return out.printf("%d objects adopted\n", res.GetAdoptedCount()) })
+		return out.show(res, err, func() { out.printf("%d objects adopted\n", res.GetAdoptedCount()) })
 	})
 	return cmd
 }

@@ -46,7 +46,7 @@ nodes and Redis confirm.`,
 			req.Pattern = args[0]
 		}
 		res, err := call(ctx, s, s.cluster.InvalidateCache, req)
-		if err = out.show(res, err, func() error { return out.invalidated(res) }); err != nil {
+		if err = out.show(res, err, func() { out.invalidated(res) }); err != nil {
 			return err
 		}
 		return missed(res)
@@ -54,7 +54,7 @@ nodes and Redis confirm.`,
 	return cmd
 }
 
-func (o *output) invalidated(r *granaryv1.InvalidateCacheResponse) error {
+func (o *output) invalidated(r *granaryv1.InvalidateCacheResponse) {
 	where := fmt.Sprintf("on %d nodes", len(r.GetNodes()))
 	if len(r.GetNodes()) == 1 {
 		where = "on " + shortNode(r.GetNodes()[0])
@@ -62,7 +62,7 @@ func (o *output) invalidated(r *granaryv1.InvalidateCacheResponse) error {
 	if r.GetSharedCache() == granaryv1.SharedCacheState_SHARED_CACHE_STATE_DROPPED {
 		where += " and in Redis"
 	}
-	return o.printf("invalidated %s; %d entries were in memory\n", where, r.GetValueCount())
+	o.printf("invalidated %s; %d entries were in memory\n", where, r.GetValueCount())
 }
 
 // missed is the failure of those that did not answer.

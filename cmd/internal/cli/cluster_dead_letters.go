@@ -19,16 +19,12 @@ processed again until you run "granary cluster retry".`,
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.cluster.ListDeadLetters, &granaryv1.ListDeadLettersRequest{PageSize: listPage})
-			return out.show(all, err, func() error {
-				if len(all.GetDeadLetters()) == 0 {
-					out.notef("no dead letters")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, d := range all.GetDeadLetters() {
 					rows = append(rows, cells(shortTenant(d.GetTenant()), shortGrain(d.GetDocument()), stamp(d.GetTime()), d.GetReason(), d.GetDisplayName()))
 				}
-				return out.table([]string{"TENANT", "DOCUMENT", "SINCE", "REASON", "NAME"}, rows)
+				out.list("no dead letters", []string{"TENANT", "DOCUMENT", "SINCE", "REASON", "NAME"}, rows)
 			})
 		}),
 	}
@@ -53,7 +49,7 @@ func (a *app) clusterRetry() *cobra.Command {
 			return err
 		}
 		res, err := call(ctx, s, s.cluster.RetryDeadLetter, req)
-		return out.show(res, err, func() error { return out.printf("requeued %s\n", shortGrain(req.GetDocument())) })
+		return out.show(res, err, func() { out.printf("requeued %s\n", shortGrain(req.GetDocument())) })
 	})
 	return cmd
 }

@@ -2,11 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"github.com/spf13/cobra"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -37,7 +35,7 @@ node has left. --json prints the response, or with --wait the node's final state
 			return d.follow(ctx)
 		}
 		res, err := d.begin(ctx)
-		return out.show(res, err, func() error { return out.printf("draining %s\n", d.name) })
+		return out.show(res, err, func() { out.printf("draining %s\n", d.name) })
 	})
 	return cmd
 }
@@ -79,7 +77,7 @@ func (d *drain) follow(ctx context.Context) error {
 		case over:
 			return d.end(node)
 		}
-		d.progress(fmt.Sprintf("%s: %s, %d partitions, %d grains active", d.name, nodeStateText(node.GetState()),
+		d.progress(fmt.Sprintf("%s: %s, %d partitions, %d grains active", d.name, enumText(node.GetState()),
 			node.GetPartitions(), node.GetActivations()))
 		if err := d.session.sleep(ctx, drainPoll); err != nil {
 			return err
@@ -91,8 +89,7 @@ func (d *drain) follow(ctx context.Context) error {
 func (d *drain) beginWhenSettled(ctx context.Context) error {
 	for {
 		_, err := d.begin(ctx)
-		var rpc *connect.Error
-		if !errors.As(err, &rpc) || detailsOf(rpc).reason != kb.ReasonClusterMoving {
+		if reasonOf(err) != kb.ReasonClusterMoving {
 			return err
 		}
 		d.progress("waiting for another membership change to finish")
@@ -153,7 +150,8 @@ func (d *drain) end(node *granaryv1.Node) error {
 		return &failure{message: d.name + " died before the drain finished; other nodes take over its partitions"}
 	}
 	if !d.out.json {
-		return d.out.printf("%s has left\n", d.name)
+		d.out.printf("%s has left\n", d.name)
+		return nil
 	}
 	if node == nil {
 		node = &granaryv1.Node{Name: nodePrefix + d.name, Id: d.id, State: granaryv1.NodeState_NODE_STATE_LEFT}

@@ -76,19 +76,19 @@ exist yet have a placement too.`,
 			req.KnowledgeBase = grainKB(args[0])
 		}
 		res, err := call(ctx, s, s.cluster.GetPlacement, req)
-		return out.show(res, err, func() error { return out.placement(res.GetPlacement()) })
+		return out.show(res, err, func() { out.placement(res.GetPlacement()) })
 	})
 	return cmd
 }
 
-func (o *output) placement(p *granaryv1.Placement) error {
+func (o *output) placement(p *granaryv1.Placement) {
 	by := "partition table"
 	if p.GetOverridden() {
 		by = "tenant relocation; the partition table assigns " + shortNode(p.GetTableNode())
 	}
 	active := "unknown (the node is unreachable)"
 	if p.Active != nil {
-		active = map[bool]string{true: "yes", false: "no"}[p.GetActive()]
+		active = yesNo(p.GetActive())
 	}
 	holder := "none"
 	if p.GetHolder() != "" {
@@ -98,7 +98,7 @@ func (o *output) placement(p *granaryv1.Placement) error {
 	if p.GetSinceTime() != nil {
 		since += ", " + stamp(p.GetSinceTime())
 	}
-	return o.pairs(map[string]style{"node": cyan}, [][2]string{
+	o.pairs(map[string]style{"node": cyan}, [][2]string{
 		{"tenant", shortTenant(p.GetTenant())},
 		{"knowledge base", shortKB(p.GetKnowledgeBase())},
 		{"node", shortNode(p.GetNode())},
@@ -133,7 +133,7 @@ stale.`,
 		if err != nil {
 			return err
 		}
-		err = out.show(all, nil, func() error { return out.activations(all.GetActivations()) })
+		err = out.show(all, nil, func() { out.activations(all.GetActivations()) })
 		if all.GetNextPageToken() != "" {
 			out.notef("showing the first %d; use --limit 0 to show all", *limit)
 		}
@@ -175,11 +175,7 @@ func (s *session) activations(ctx context.Context, req *granaryv1.ListActivation
 	return all, nil
 }
 
-func (o *output) activations(list []*granaryv1.Activation) error {
-	if len(list) == 0 {
-		o.notef("no activations")
-		return nil
-	}
+func (o *output) activations(list []*granaryv1.Activation) {
 	var rows [][]cell
 	for _, g := range list {
 		id, state := g.GetKind()+"/"+g.GetId(), cell{"active", green}
@@ -189,5 +185,5 @@ func (o *output) activations(list []*granaryv1.Activation) error {
 		rows = append(rows, append(cells(shortNode(g.GetNode()), shortTenant(g.GetTenant()), id, stamp(g.GetStartTime()),
 			dash(shortDuration(g.GetIdle())), fmt.Sprint(g.GetQueued()), fmt.Sprint(g.GetPending()), fmt.Sprint(g.GetServed())), state))
 	}
-	return o.table([]string{"NODE", "TENANT", "GRAIN", "SINCE", "IDLE", "QUEUED", "PENDING", "SERVED", "STATE"}, rows)
+	o.list("no activations", []string{"NODE", "TENANT", "GRAIN", "SINCE", "IDLE", "QUEUED", "PENDING", "SERVED", "STATE"}, rows)
 }

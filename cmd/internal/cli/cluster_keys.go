@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -35,22 +36,22 @@ func (a *app) clusterKeysList() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.keys.ListKeys, &granaryv1.ListKeysRequest{PageSize: listPage})
-			return out.show(all, err, func() error { return out.tenantKeys(all.GetKeys()) })
+			return out.show(all, err, func() { out.tenantKeys(all.GetKeys()) })
 		}),
 	}
 }
 
-func (o *output) tenantKeys(list []*granaryv1.TenantKeys) error {
+func (o *output) tenantKeys(list []*granaryv1.TenantKeys) {
 	var rows [][]cell
 	for _, k := range list {
 		state := cell{"in use", green}
 		if k.GetDestroyed() {
 			state = cell{"destroyed", red}
 		}
-		rows = append(rows, append(cells(firstOf(shortTenant(k.GetTenant()), "(the store)"), fmt.Sprint(k.GetVersion()), k.GetKeyId(),
+		rows = append(rows, append(cells(cmp.Or(shortTenant(k.GetTenant()), "(the store)"), fmt.Sprint(k.GetVersion()), k.GetKeyId(),
 			k.GetMasterKeyId(), stamp(k.GetCreateTime()), stamp(k.GetRotateTime())), state))
 	}
-	return o.table([]string{"TENANT", "VERSION", "KEY", "MASTER KEY", "SINCE", "ROTATED", "STATE"}, rows)
+	o.table([]string{"TENANT", "VERSION", "KEY", "MASTER KEY", "SINCE", "ROTATED", "STATE"}, rows)
 }
 
 func (a *app) clusterKeysRotate() *cobra.Command {
@@ -71,9 +72,9 @@ reencrypt".`,
 			return err
 		}
 		res, err := call(ctx, s, s.keys.RotateKey, req)
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			k := res.GetKeys()
-			return out.printf("new data of %s is encrypted with key %s (version %d)\n", shortTenant(k.GetTenant()), k.GetKeyId(), k.GetVersion())
+			out.printf("new data of %s is encrypted with key %s (version %d)\n", shortTenant(k.GetTenant()), k.GetKeyId(), k.GetVersion())
 		})
 	})
 	return cmd
@@ -109,30 +110,28 @@ any time without repeating work. Older backups still need the previous keys, and
 			res.SealedCount += sum.GetSealedCount()
 			res.BrokenCount += sum.GetBrokenCount()
 			if sum = res; res.GetNextPageToken() != "" && !out.json {
-				if err := out.printf("next stage %s: %d values scanned, %d re-encrypted\n", res.GetStage(), res.GetSeenCount(), res.GetSealedCount()); err != nil {
-					return err
-				}
+				out.printf("next stage %s: %d values scanned, %d re-encrypted\n", res.GetStage(), res.GetSeenCount(), res.GetSealedCount())
 			}
 		}
-		return out.show(sum, nil, func() error { return out.reencrypted(sum) })
+		return out.show(sum, nil, func() { out.reencrypted(sum) })
 	})
 	return cmd
 }
 
-func (o *output) reencrypted(r *granaryv1.ReencryptTenantResponse) error {
+func (o *output) reencrypted(r *granaryv1.ReencryptTenantResponse) {
 	if n := r.GetBrokenCount(); n > 0 {
-		if err := o.printf("%d values could not be decrypted and were left unchanged; see the server log\n", n); err != nil {
-			return err
-		}
+		o.printf("%d values could not be decrypted and were left unchanged; see the server log\n", n)
 	}
 	what := fmt.Sprintf("%d values scanned, %d re-encrypted", r.GetSeenCount(), r.GetSealedCount())
 	switch {
 	case r.GetDestroyedCount() > 0:
-		return o.printf("%s; previous keys destroyed: %d\n", what, r.GetDestroyedCount())
+		o.printf("%s; previous keys destroyed: %d\n", what, r.GetDestroyedCount())
+		return
 	case r.GetComplete():
-		return o.printf("%s; no previous keys remain\n", what)
+		o.printf("%s; no previous keys remain\n", what)
+		return
 	}
-	return o.printf("%s; the previous keys still exist: run this command again after %s to destroy them\n", what, r.GetNotBefore().AsTime().Format(time.RFC3339))
+	o.printf("%s; the previous keys still exist: run this command again after %s to destroy them\n", what, r.GetNotBefore().AsTime().Format(time.RFC3339))
 }
 
 func (a *app) clusterKeysMaster() *cobra.Command {
@@ -157,8 +156,8 @@ key only after this command has finished and no backup needs it.`,
 				res.WrappedCount += sum.GetWrappedCount()
 				sum = res
 			}
-			return out.show(sum, nil, func() error {
-				return out.printf("all data keys are wrapped by master key %s (%d rewrapped)\n", sum.GetMasterKeyId(), sum.GetWrappedCount())
+			return out.show(sum, nil, func() {
+				out.printf("all data keys are wrapped by master key %s (%d rewrapped)\n", sum.GetMasterKeyId(), sum.GetWrappedCount())
 			})
 		}),
 	}

@@ -26,11 +26,12 @@ the override.`,
 			return usagef("--to is empty; omit it to place the tenant by the partition table")
 		}
 		res, err := call(ctx, s, s.cluster.RelocateTenant, &granaryv1.RelocateTenantRequest{Tenant: args[0], Node: *to})
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			if *to == "" {
-				return out.printf("%s is placed by the partition table\n", shortTenant(args[0]))
+				out.printf("%s is placed by the partition table\n", shortTenant(args[0]))
+				return
 			}
-			return out.printf("%s is placed on %s\n", shortTenant(args[0]), shortNode(*to))
+			out.printf("%s is placed on %s\n", shortTenant(args[0]), shortNode(*to))
 		})
 	})
 	return cmd
@@ -51,31 +52,28 @@ own.`,
 	dryRun := cmd.Flags().Bool("dry-run", false, "show the planned moves without applying them")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 		res, err := call(ctx, s, s.cluster.Rebalance, &granaryv1.RebalanceRequest{DryRun: *dryRun})
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			if len(res.GetMoves()) == 0 {
 				out.notef("nothing to move")
-				return nil
+				return
 			}
-			if err := out.moves(res.GetMoves()); err != nil {
-				return err
-			}
+			out.moves(res.GetMoves())
 			if *dryRun {
 				out.notef("dry run: %d tenants would move", len(res.GetMoves()))
 			}
-			return nil
 		})
 	})
 	return cmd
 }
 
-func (o *output) moves(moves []*granaryv1.TenantMove) error {
+func (o *output) moves(moves []*granaryv1.TenantMove) {
 	var rows [][]cell
 	for _, m := range moves {
 		from, to := m.GetFromScore(), m.GetToScore()
 		rows = append(rows, cells(shortTenant(m.GetTenant()), dash(shortNode(m.GetFrom())), shortNode(m.GetTo()), m.GetReason(),
 			scoreTotalText(from)+" -> "+scoreTotalText(to), scorePartsText(from)+" -> "+scorePartsText(to)))
 	}
-	return o.table([]string{"TENANT", "FROM", "TO", "REASON", "SCORE", "LOCALITY/HEADROOM/NEARNESS"}, rows)
+	o.table([]string{"TENANT", "FROM", "TO", "REASON", "SCORE", "LOCALITY/HEADROOM/NEARNESS"}, rows)
 }
 
 func scoreTotalText(s *granaryv1.PlacementScore) string {

@@ -22,11 +22,12 @@ vectors and sends events twice.`,
 		Args:    cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.ResumeCluster, &granaryv1.ResumeClusterRequest{})
-			return out.show(res, err, func() error {
+			return out.show(res, err, func() {
 				if !res.GetResumed() {
-					return out.printf("the cluster is not paused\n")
+					out.printf("the cluster is not paused\n")
+					return
 				}
-				return out.printf("resumed: webhooks, scheduled syncs, Qdrant and Redis are enabled\n")
+				out.printf("resumed: webhooks, scheduled syncs, Qdrant and Redis are enabled\n")
 			})
 		}),
 	}
@@ -42,7 +43,7 @@ lost writes as DATABASE_REWOUND. This command clears those reports and their ale
 		Args:    cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.AcknowledgeRewind, &granaryv1.AcknowledgeRewindRequest{})
-			return out.show(res, err, func() error { return out.printf("reports cleared: %d\n", res.GetReportCount()) })
+			return out.show(res, err, func() { out.printf("reports cleared: %d\n", res.GetReportCount()) })
 		}),
 	}
 }

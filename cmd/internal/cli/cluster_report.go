@@ -29,7 +29,7 @@ func (a *app) clusterReport() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.GetUsageReport, req)
-			return out.show(res, err, func() error { return out.report(res) })
+			return out.show(res, err, func() { out.report(res) })
 		}),
 	}
 	cmd.Flags().Int32Var(&req.Days, "days", 30, "number of days up to and including today, at most 400")
@@ -37,7 +37,7 @@ func (a *app) clusterReport() *cobra.Command {
 	return cmd
 }
 
-func (o *output) report(r *granaryv1.GetUsageReportResponse) error {
+func (o *output) report(r *granaryv1.GetUsageReportResponse) {
 	row := func(name string, f *granaryv1.UsageFigures) []cell {
 		users := fmt.Sprint(f.GetActiveUsers())
 		if f == r.GetTotal() {
@@ -56,7 +56,7 @@ func (o *output) report(r *granaryv1.GetUsageReportResponse) error {
 	for i := range total {
 		total[i].style = bold
 	}
-	return o.table([]string{"DAY", "USERS", "30D", "CALLS", "FAILED", "SEARCHES", "SCORE", "KBS", "READY", "DOCS", "TIME", "RATED", "AVG", "UP"}, append(rows, total))
+	o.table([]string{"DAY", "USERS", "30D", "CALLS", "FAILED", "SEARCHES", "SCORE", "KBS", "READY", "DOCS", "TIME", "RATED", "AVG", "UP"}, append(rows, total))
 }
 
 // average prints one, or that there was nothing to average.

@@ -24,17 +24,17 @@ granary-autoscaler applies the plan.`,
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.cluster.GetScalingPlan, &granaryv1.GetScalingPlanRequest{})
-			return out.show(res, err, func() error {
+			return out.show(res, err, func() {
 				for _, n := range res.GetUnreachableNodes() {
 					out.notef("node %s is unreachable", shortNode(n))
 				}
-				return out.scalingPlan(res.GetDecisions())
+				out.scalingPlan(res.GetDecisions())
 			})
 		}),
 	}
 }
 
-func (o *output) scalingPlan(all []*granaryv1.ScalingDecision) error {
+func (o *output) scalingPlan(all []*granaryv1.ScalingDecision) {
 	var rows [][]cell
 	for _, d := range all {
 		target := cell{text: dashZero(d.GetTargetInstances())}
@@ -52,17 +52,14 @@ func (o *output) scalingPlan(all []*granaryv1.ScalingDecision) error {
 		for _, r := range d.GetReasons() {
 			why = append(why, r.GetReason()+": "+r.GetMessage())
 		}
-		row := append(cells(scalingGroupText(d.GetGroup()), dashZero(d.GetInstances())), target)
+		row := append(cells(flagName(enumText(d.GetGroup())), dashZero(d.GetInstances())), target)
 		rows = append(rows, append(row, cells(load, expected, latency, fmt.Sprint(d.GetQueueLength()), strings.Join(why, "; "))...))
 	}
-	return o.table([]string{"GROUP", "INSTANCES", "TARGET", "LOAD", "EXPECTED", "LATENCY", "QUEUE", "REASON"}, rows)
+	o.table([]string{"GROUP", "INSTANCES", "TARGET", "LOAD", "EXPECTED", "LATENCY", "QUEUE", "REASON"}, rows)
 }
 
-func scalingGroupText(g granaryv1.ScalingGroup) string {
-	return strings.ToLower(strings.ReplaceAll(shortEnum(g.Descriptor(), g.Number()), "_", "-"))
-}
-
-func dashZero(n int32) string {
+// dashZero formats a number, or a dash for zero.
+func dashZero[N int | int32 | int64](n N) string {
 	if n == 0 {
 		return "-"
 	}

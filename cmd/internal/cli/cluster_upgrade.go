@@ -23,23 +23,26 @@ disabled until the window closes. --finish closes it immediately.`,
 	finish := cmd.Flags().Bool("finish", false, "close the rollback window now; this cannot be undone")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 		res, err := call(ctx, s, s.cluster.FinishUpgrade, &granaryv1.FinishUpgradeRequest{DryRun: !*finish})
-		return out.show(res, err, func() error { return out.upgrade(res) })
+		return out.show(res, err, func() { out.upgrade(res) })
 	})
 	return cmd
 }
 
-func (o *output) upgrade(r *granaryv1.FinishUpgradeResponse) error {
+func (o *output) upgrade(r *granaryv1.FinishUpgradeResponse) {
 	var older []string
 	for _, n := range r.GetOlderNodes() {
 		older = append(older, shortNode(n))
 	}
 	switch {
 	case r.GetFinished():
-		return o.printf("finished: rollback to the previous release is no longer possible\n")
+		o.printf("finished: rollback to the previous release is no longer possible\n")
+		return
 	case len(older) > 0:
-		return o.printf("in progress: waiting for %s to be upgraded\n", strings.Join(older, ", "))
+		o.printf("in progress: waiting for %s to be upgraded\n", strings.Join(older, ", "))
+		return
 	case r.GetFinishTime() == nil:
-		return o.printf("all nodes are upgraded; rollback is still possible\n")
+		o.printf("all nodes are upgraded; rollback is still possible\n")
+		return
 	}
-	return o.printf("all nodes are upgraded; rollback is possible until %s\n", stamp(r.GetFinishTime()))
+	o.printf("all nodes are upgraded; rollback is possible until %s\n", stamp(r.GetFinishTime()))
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -154,11 +153,7 @@ func judge(q kb.TestQuestion, res *granaryv1.SearchResponse) quality.Answer {
 
 func (o *output) comparison(c quality.Comparison) error {
 	if o.json {
-		raw, err := json.Marshal(c)
-		if err != nil {
-			return err
-		}
-		return o.rawJSON(raw)
+		return o.value(c)
 	}
 	var rows [][]cell
 	var counts []string
@@ -168,17 +163,13 @@ func (o *output) comparison(c quality.Comparison) error {
 		}
 		for _, p := range c.Questions {
 			if p.Verdict == verdict && verdict != quality.Same {
-				rows = append(rows, cells(string(verdict), ordinalText(p.Before.Rank), ordinalText(p.After.Rank), orHyphen(p.Before.Name), orHyphen(p.After.Name), p.Query))
+				rows = append(rows, cells(string(verdict), dashZero(p.Before.Rank), dashZero(p.After.Rank), dash(p.Before.Name), dash(p.After.Name), p.Query))
 			}
 		}
 	}
 	if len(rows) > 0 {
-		if err := o.table([]string{"RESULT", "RANK BEFORE", "AFTER", "FIRST HIT BEFORE", "AFTER", "QUESTION"}, rows); err != nil {
-			return err
-		}
-		if err := o.printf("\n"); err != nil {
-			return err
-		}
+		o.table([]string{"RESULT", "RANK BEFORE", "AFTER", "FIRST HIT BEFORE", "AFTER", "QUESTION"}, rows)
+		o.printf("\n")
 	}
 	sums := [][2]string{{"questions", fmt.Sprintf("%d: %s", len(c.Questions), strings.Join(counts, ", "))}}
 	sum := func(name string, before, after float64) {
@@ -189,5 +180,6 @@ func (o *output) comparison(c quality.Comparison) error {
 		sum("first hit rate", c.Before.FirstHitRate, c.After.FirstHitRate)
 		sum("mean reciprocal rank", c.Before.MeanReciprocalRank, c.After.MeanReciprocalRank)
 	}
-	return o.pairs(nil, sums)
+	o.pairs(nil, sums)
+	return nil
 }

@@ -75,6 +75,5 @@ func noSuchDocument(err error) bool {
 	if f, ok := errors.AsType[*failure](err); ok && f.reason == reasonAmbiguous {
 		return false
 	}
-	rpc, ok := errors.AsType[*connect.Error](err)
-	return ok && (rpc.Code() == connect.CodeInvalidArgument || detailsOf(rpc).reason == kb.ReasonDocumentNotFound)
+	return connect.CodeOf(err) == connect.CodeInvalidArgument || reasonOf(err) == kb.ReasonDocumentNotFound
 }

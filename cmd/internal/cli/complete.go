@@ -122,29 +122,11 @@ type lister func(ctx context.Context, s *session, args []string) ([]string, erro
 
 // listerOf tells how names of a kind of argument are read, and with which credential; nil: not at all.
 func listerOf(kind string) (lister, credential) {
-	switch kind {
-	case "KB":
-		return kbNames, tenantCredential()
-	case "DOC":
-		return docNames, tenantCredential()
-	case "DRAFT":
-		return draftNames, tenantCredential()
-	case "SITE":
-		return siteNames, tenantCredential()
-	case "CONNECTOR":
-		return connectorNames, tenantCredential()
-	case "WORKSPACE":
-		return workspaceNames, tenantCredential()
-	case "KEY":
-		return keyIDs, tenantCredential()
-	case "WEBHOOK":
-		return webhookIDs, tenantCredential()
-	case "TENANT":
-		return tenantNames, operatorCredential()
-	case "NODE":
-		return nodeNames, operatorCredential()
+	if list := map[string]lister{"TENANT": tenantNames, "NODE": nodeNames}[kind]; list != nil {
+		return list, operatorCredential()
 	}
-	return nil, credential{}
+	return map[string]lister{"KB": kbNames, "DOC": docNames, "DRAFT": draftNames, "SITE": siteNames, "CONNECTOR": connectorNames,
+		"WORKSPACE": workspaceNames, "KEY": keyIDs, "WEBHOOK": webhookIDs}[kind], tenantCredential()
 }
 
 // offer asks the server for names. Without an answer it offers none and says nothing.
@@ -173,75 +155,55 @@ func (a *app) offer(kind string) cobra.CompletionFunc {
 	}
 }
 
-func kbNames(ctx context.Context, s *session, _ []string) (names []string, err error) {
+func kbNames(ctx context.Context, s *session, _ []string) ([]string, error) {
 	res, err := call(ctx, s, s.kbs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: listPage})
-	for _, k := range res.GetKnowledgeBases() {
-		names = append(names, described(shortKB(k.GetName()), k.GetDisplayName()))
-	}
-	return names, err
+	return completions(res.GetKnowledgeBases(), (*granaryv1.KnowledgeBase).GetDisplayName), err
 }
 
 // docNames lists the first documents of the knowledge base named before: a shell shows no more.
-func docNames(ctx context.Context, s *session, args []string) (names []string, err error) {
+func docNames(ctx context.Context, s *session, args []string) ([]string, error) {
 	res, err := call(ctx, s, s.docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: kbName(args[0]), PageSize: listPage})
-	for _, d := range res.GetDocuments() {
-		names = append(names, described(shortDoc(d.GetName()), d.GetDisplayName()))
-	}
-	return names, err
+	return completions(res.GetDocuments(), (*granaryv1.Document).GetDisplayName), err
 }
 
-func siteNames(ctx context.Context, s *session, args []string) (names []string, err error) {
+func siteNames(ctx context.Context, s *session, args []string) ([]string, error) {
 	res, err := call(ctx, s, s.sites.ListSites, &granaryv1.ListSitesRequest{Parent: kbName(args[0])})
-	for _, site := range res.GetSites() {
-		names = append(names, described(shortSite(site.GetName()), site.GetAddress()))
-	}
-	return names, err
+	return completions(res.GetSites(), (*granaryv1.Site).GetAddress), err
 }
 
-func workspaceNames(ctx context.Context, s *session, _ []string) (names []string, err error) {
+func workspaceNames(ctx context.Context, s *session, _ []string) ([]string, error) {
 	res, err := call(ctx, s, s.access.ListWorkspaces, &granaryv1.ListWorkspacesRequest{PageSize: listPage})
-	for _, w := range res.GetWorkspaces() {
-		names = append(names, described(shortWorkspace(w.GetName()), w.GetDisplayName()))
-	}
-	return names, err
+	return completions(res.GetWorkspaces(), (*granaryv1.Workspace).GetDisplayName), err
 }
 
-func keyIDs(ctx context.Context, s *session, _ []string) (names []string, err error) {
+func keyIDs(ctx context.Context, s *session, _ []string) ([]string, error) {
 	res, err := call(ctx, s, s.access.ListApiKeys, &granaryv1.ListApiKeysRequest{PageSize: listPage})
-	for _, k := range res.GetApiKeys() {
-		names = append(names, described(shortKey(k.GetName()), k.GetDisplayName()))
-	}
-	return names, err
+	return completions(res.GetApiKeys(), (*granaryv1.ApiKey).GetDisplayName), err
 }
 
-func webhookIDs(ctx context.Context, s *session, _ []string) (names []string, err error) {
+func webhookIDs(ctx context.Context, s *session, _ []string) ([]string, error) {
 	res, err := call(ctx, s, s.hooks.ListWebhooks, &granaryv1.ListWebhooksRequest{})
-	for _, w := range res.GetWebhooks() {
-		names = append(names, described(shortWebhook(w.GetName()), firstOf(w.GetDisplayName(), w.GetUrl())))
-	}
-	return names, err
+	return completions(res.GetWebhooks(), func(w *granaryv1.Webhook) string { return cmp.Or(w.GetDisplayName(), w.GetUrl()) }), err
 }
 
-func tenantNames(ctx context.Context, s *session, _ []string) (names []string, err error) {
+func tenantNames(ctx context.Context, s *session, _ []string) ([]string, error) {
 	res, err := call(ctx, s, s.admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: listPage})
-	for _, t := range res.GetTenants() {
-		names = append(names, described(shortTenant(t.GetName()), t.GetDisplayName()))
-	}
-	return names, err
+	return completions(res.GetTenants(), (*granaryv1.Tenant).GetDisplayName), err
 }
 
-func nodeNames(ctx context.Context, s *session, _ []string) (names []string, err error) {
+func nodeNames(ctx context.Context, s *session, _ []string) ([]string, error) {
 	res, err := call(ctx, s, s.cluster.ListNodes, &granaryv1.ListNodesRequest{PageSize: listPage})
-	for _, n := range res.GetNodes() {
-		names = append(names, shortNode(n.GetName()))
-	}
-	return names, err
+	return completions(res.GetNodes(), func(*granaryv1.Node) string { return "" }), err
 }
 
-// described is a name with what people call it.
-func described(name, display string) string {
-	if display = oneLine(display); display == "" || display == name {
-		return name
+// completions returns the id of each resource, with its description after a tab.
+func completions[R interface{ GetName() string }](resources []R, describe func(R) string) (ids []string) {
+	for _, r := range resources {
+		id := lastSegment(r.GetName())
+		if text := oneLine(describe(r)); text != "" && text != id {
+			id += "\t" + text
+		}
+		ids = append(ids, id)
 	}
-	return name + "\t" + display
+	return ids
 }

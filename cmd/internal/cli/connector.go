@@ -30,15 +30,12 @@ deletes the documents of removed items. "granary connector types" lists the type
 
 // connectorName is the resource name of the connector in the arguments KB and CONNECTOR.
 func connectorName(args []string) string {
-	return kbName(args[0]) + "/connectors/" + shortSite(args[1])
+	return kbName(args[0]) + "/connectors/" + lastSegment(args[1])
 }
 
-func connectorNames(ctx context.Context, s *session, args []string) (names []string, err error) {
+func connectorNames(ctx context.Context, s *session, args []string) ([]string, error) {
 	res, err := call(ctx, s, s.sources.ListConnectors, &granaryv1.ListConnectorsRequest{Parent: kbName(args[0])})
-	for _, c := range res.GetConnectors() {
-		names = append(names, described(shortSite(c.GetName()), c.GetType()))
-	}
-	return names, err
+	return completions(res.GetConnectors(), (*granaryv1.Connector).GetType), err
 }
 
 func (a *app) connectorTypes(group *cobra.Command) *cobra.Command {
@@ -49,7 +46,7 @@ func (a *app) connectorTypes(group *cobra.Command) *cobra.Command {
 		Args:    exactArgs(),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.sources.ListConnectorTypes, &granaryv1.ListConnectorTypesRequest{})
-			return out.show(res, err, func() error {
+			return out.show(res, err, func() {
 				var b strings.Builder
 				for _, t := range res.GetTypes() {
 					fmt.Fprintf(&b, "%s: %s. %s", out.paint(bold, t.GetType()), t.GetDisplayName(), t.GetDescription())
@@ -61,7 +58,7 @@ func (a *app) connectorTypes(group *cobra.Command) *cobra.Command {
 					}
 					b.WriteString("\n\n")
 				}
-				return out.printf("%s", strings.TrimSuffix(b.String(), "\n"))
+				out.printf("%s", strings.TrimSuffix(b.String(), "\n"))
 			})
 		}),
 	}
@@ -105,8 +102,8 @@ func (a *app) connectorCreate(group *cobra.Command) *cobra.Command {
 		}
 		res, err := call(ctx, s, s.sources.CreateConnector, &granaryv1.CreateConnectorRequest{Parent: kbName(args[0]), ConnectorId: args[1], Connector: c,
 			SkipCheck: f.skipCheck, RequestId: requestID()})
-		return out.show(res, err, func() error {
-			return out.printf("created connector %s; sync it with: granary connector run %s %s --wait\n", args[1], shortKB(args[0]), args[1])
+		return out.show(res, err, func() {
+			out.printf("created connector %s; sync it with: granary connector run %s %s --wait\n", args[1], shortKB(args[0]), args[1])
 		})
 	})
 	return cmd
@@ -139,7 +136,7 @@ they are stored. To change an address, pass the secrets again. --include and --e
 		}
 		res, err := call(ctx, s, s.sources.UpdateConnector, &granaryv1.UpdateConnectorRequest{Connector: c, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
 			SkipCheck: f.skipCheck, RequestId: requestID()})
-		return out.show(res, err, func() error { return out.connector(res.GetConnector()) })
+		return out.show(res, err, func() { out.connector(res.GetConnector()) })
 	})
 	return cmd
 }
@@ -152,7 +149,7 @@ func (a *app) connectorCheck() *cobra.Command {
 		Args:    exactArgs("KB", "CONNECTOR"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.sources.CheckConnector, &granaryv1.CheckConnectorRequest{Parent: kbName(args[0]), Connector: &granaryv1.Connector{Name: connectorName(args)}})
-			return out.show(res, err, func() error { return out.printf("the connection works\n") })
+			return out.show(res, err, func() { out.printf("the connection works\n") })
 		}),
 	}
 }
@@ -165,17 +162,13 @@ func (a *app) connectorList() *cobra.Command {
 		Args:    exactArgs("KB"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.sources.ListConnectors, &granaryv1.ListConnectorsRequest{Parent: kbName(args[0])})
-			return out.show(res, err, func() error {
-				if len(res.GetConnectors()) == 0 {
-					out.notef("no connectors; add one with: granary connector create %s ID --type TYPE", shortKB(args[0]))
-					return nil
-				}
+			return out.show(res, err, func() {
 				var rows [][]cell
 				for _, c := range res.GetConnectors() {
-					rows = append(rows, cells(shortSite(c.GetName()), c.GetType(), strconv.FormatInt(documents(c), 10), schedule(c),
-						dash(stamp(c.GetLastRun().GetBeginTime())), connectorOutcome(c.GetLastRun()), dash(stamp(c.GetPermissionsSyncTime()))))
+					rows = append(rows, cells(lastSegment(c.GetName()), c.GetType(), strconv.FormatInt(documents(c), 10), schedule(c),
+						dash(stamp(c.GetLastRun().GetBeginTime())), runOutcome(c.GetLastRun(), "item"), dash(stamp(c.GetPermissionsSyncTime()))))
 				}
-				return out.table([]string{"CONNECTOR", "TYPE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "PERMISSIONS AS OF"}, rows)
+				out.list(fmt.Sprintf("no connectors; add one with: granary connector create %s ID --type TYPE", shortKB(args[0])), []string{"CONNECTOR", "TYPE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "PERMISSIONS AS OF"}, rows)
 			})
 		}),
 	}
@@ -189,13 +182,13 @@ func (a *app) connectorShow() *cobra.Command {
 		Args:    exactArgs("KB", "CONNECTOR"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.sources.GetConnector, &granaryv1.GetConnectorRequest{Name: connectorName(args)})
-			return out.show(res, err, func() error { return out.connector(res.GetConnector()) })
+			return out.show(res, err, func() { out.connector(res.GetConnector()) })
 		}),
 	}
 }
 
-func (o *output) connector(c *granaryv1.Connector) error {
-	rows := [][]cell{cells("connector", shortSite(c.GetName())), cells("type", c.GetType())}
+func (o *output) connector(c *granaryv1.Connector) {
+	rows := [][]cell{cells("connector", lastSegment(c.GetName())), cells("type", c.GetType())}
 	for _, key := range slices.Sorted(maps.Keys(c.GetSettings())) {
 		rows = append(rows, cells(key, c.GetSettings()[key]))
 	}
@@ -208,10 +201,11 @@ func (o *output) connector(c *granaryv1.Connector) error {
 	rows = append(rows, cells("include", dash(strings.Join(c.GetInclude(), " "))), cells("exclude", dash(strings.Join(c.GetExclude(), " "))),
 		cells("documents", strconv.FormatInt(documents(c), 10)), cells("interval", schedule(c)),
 		cells("next run", dash(stamp(c.GetNextRunTime()))), cells("permissions as of", dash(stamp(c.GetPermissionsSyncTime()))))
-	if err := o.table(nil, rows); err != nil || c.GetLastRun() == nil {
-		return err
+	o.table(nil, rows)
+	if c.GetLastRun() == nil {
+		return
 	}
-	return o.connectorRun(c.GetLastRun())
+	o.connectorRun(c.GetLastRun())
 }
 
 func (a *app) connectorDelete() *cobra.Command {
@@ -225,7 +219,7 @@ func (a *app) connectorDelete() *cobra.Command {
 	documents := cmd.Flags().Bool("documents", false, "also delete the connector's documents")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		res, err := call(ctx, s, s.sources.DeleteConnector, &granaryv1.DeleteConnectorRequest{Name: connectorName(args), DeleteDocuments: *documents, RequestId: requestID()})
-		return out.show(res, err, func() error { return out.printf("deleted connector %s\n", shortSite(args[1])) })
+		return out.show(res, err, func() { out.printf("deleted connector %s\n", lastSegment(args[1])) })
 	})
 	return cmd
 }

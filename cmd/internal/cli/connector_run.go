@@ -29,16 +29,12 @@ connector's documents, it keeps them until you confirm with --force.`,
 		if req.Name, req.RequestId = connectorName(args), requestID(); *dryRun {
 			return previewConnector(ctx, s, out, args[0], &granaryv1.Connector{Name: req.GetName()})
 		}
-		var begun *granaryv1.RunConnectorResponse
-		err := s.retry(ctx, func(ctx context.Context) (err error) {
-			begun, err = call(ctx, s, s.sources.RunConnector, req)
-			return err
-		})
+		begun, err := callWithRetry(ctx, s, s.sources.RunConnector, req)
 		if err == nil && *wait {
 			return awaitConnector(ctx, s, out, args, begun.GetRun().GetNumber())
 		}
-		return out.show(begun, err, func() error {
-			return out.printf("started run %d; check progress with: granary connector show %s %s\n", begun.GetRun().GetNumber(), shortKB(args[0]), shortSite(args[1]))
+		return out.show(begun, err, func() {
+			out.printf("started run %d; check progress with: granary connector show %s %s\n", begun.GetRun().GetNumber(), shortKB(args[0]), lastSegment(args[1]))
 		})
 	})
 	return cmd
@@ -46,12 +42,10 @@ connector's documents, it keeps them until you confirm with --force.`,
 
 func previewConnector(ctx context.Context, s *session, out *output, kb string, c *granaryv1.Connector) error {
 	res, err := call(ctx, s, s.sources.PreviewConnector, &granaryv1.PreviewConnectorRequest{Parent: kbName(kb), Connector: c})
-	return out.show(res, err, func() error {
+	return out.show(res, err, func() {
 		for i, paths := range [][]string{res.GetNewPaths(), res.GetChangedPaths(), res.GetDeletedPaths()} {
 			for _, path := range paths {
-				if err := out.printf("%-9s  %s\n", [...]string{"new", "changed", "deleted"}[i], oneLine(path)); err != nil {
-					return err
-				}
+				out.printf("%-9s  %s\n", [...]string{"new", "changed", "deleted"}[i], oneLine(path))
 			}
 		}
 		for _, note := range res.GetNotes() {
@@ -62,7 +56,6 @@ func previewConnector(ctx context.Context, s *session, out *output, kb string, c
 		if res.GetNeedsForce() {
 			out.notef("this run would delete most of the connector's documents, which requires --force")
 		}
-		return nil
 	})
 }
 
@@ -72,34 +65,19 @@ func awaitConnector(ctx context.Context, s *session, out *output, args []string,
 	if err != nil {
 		return err
 	}
-	if err := out.show(run, nil, func() error { return out.connectorRun(run) }); err != nil {
+	if err := out.show(run, nil, func() { out.connectorRun(run) }); err != nil {
 		return err
 	}
-	failed, err := s.awaitSourceDocuments(ctx, func(ctx context.Context) (map[string]int64, error) {
-		res, err := call(ctx, s, s.sources.GetConnector, &granaryv1.GetConnectorRequest{Name: connectorName(args)})
-		return res.GetConnector().GetDocumentCounts(), err
+	return awaitSourceDocuments(ctx, s, run, sourceLabels{args[0], "connector", lastSegment(args[1]), "item"}, func() (syncedSource, error) {
+		res, err := callWithRetry(ctx, s, s.sources.GetConnector, &granaryv1.GetConnectorRequest{Name: connectorName(args)})
+		return res.GetConnector(), err
 	})
-	switch {
-	case err != nil:
-		return err
-	case run.GetError() != nil:
-		return &failure{message: fmt.Sprintf("run %d of connector %s did not complete", number, shortSite(args[1]))}
-	case run.GetFailedCount() > 0:
-		return &failure{message: plural(int(run.GetFailedCount()), "item") + " failed"}
-	case failed > 0:
-		return &failure{message: plural(int(failed), "document") + " of the connector could not be processed",
-			notes: []string{"list them with: granary doc list " + shortKB(args[0]) + " --state failed"}}
-	}
-	return nil
 }
 
 func awaitConnectorRun(ctx context.Context, s *session, out *output, name string, number int64) (*granaryv1.ConnectorRun, error) {
 	for said := int32(0); ; {
-		var res *granaryv1.ListConnectorRunsResponse
-		if err := s.retry(ctx, func(ctx context.Context) (err error) {
-			res, err = call(ctx, s, s.sources.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: name})
-			return err
-		}); err != nil {
+		res, err := callWithRetry(ctx, s, s.sources.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: name})
+		if err != nil {
 			return nil, err
 		}
 		var run *granaryv1.ConnectorRun
@@ -131,19 +109,12 @@ func (a *app) connectorRuns() *cobra.Command {
 		Args:    exactArgs("KB", "CONNECTOR"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.sources.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: connectorName(args)})
-			return out.show(res, err, func() error { return out.connectorRuns(res.GetRuns()...) })
+			return out.show(res, err, func() { out.connectorRuns(res.GetRuns()...) })
 		}),
 	}
 }
 
-func connectorOutcome(run *granaryv1.ConnectorRun) string {
-	if run == nil {
-		return "-"
-	}
-	return runOutcome(run, "item")
-}
-
-func (o *output) connectorRuns(runs ...*granaryv1.ConnectorRun) error {
+func (o *output) connectorRuns(runs ...*granaryv1.ConnectorRun) {
 	var rows [][]cell
 	for _, r := range runs {
 		row := []string{strconv.FormatInt(r.GetNumber(), 10), stamp(r.GetBeginTime()), dash(stamp(r.GetEndTime()))}
@@ -151,27 +122,13 @@ func (o *output) connectorRuns(runs ...*granaryv1.ConnectorRun) error {
 			r.GetDeletedCount(), r.GetSkippedCount(), r.GetFailedCount()} {
 			row = append(row, strconv.Itoa(int(n)))
 		}
-		rows = append(rows, cells(append(row, connectorOutcome(r))...))
+		rows = append(rows, cells(append(row, runOutcome(r, "item"))...))
 	}
-	return o.table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "ACCESS", "DELETED", "SKIPPED", "FAILED", "OUTCOME"}, rows)
+	o.table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "ACCESS", "DELETED", "SKIPPED", "FAILED", "OUTCOME"}, rows)
 }
 
 // connectorRun shows a run with its notes and failures.
-func (o *output) connectorRun(run *granaryv1.ConnectorRun) error {
-	if err := o.connectorRuns(run); err != nil {
-		return err
-	}
-	for _, note := range run.GetNotes() {
-		o.notef("%s", oneLine(note))
-	}
-	for _, f := range run.GetFailures() {
-		o.notef("failed  %s  %s: %s", oneLine(f.GetPath()), f.GetReason(), oneLine(f.GetMessage()))
-	}
-	if more := int(run.GetFailedCount()) - len(run.GetFailures()); more > 0 {
-		o.notef("and %s more", plural(more, "item"))
-	}
-	if e := run.GetError(); e != nil {
-		o.notef("%s: %s", e.GetReason(), oneLine(e.GetMessage()))
-	}
-	return nil
+func (o *output) connectorRun(run *granaryv1.ConnectorRun) {
+	o.connectorRuns(run)
+	noteRun(o, run, "item", run.GetFailures(), (*granaryv1.ConnectorItemFailure).GetPath)
 }

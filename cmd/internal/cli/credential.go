@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -59,7 +60,7 @@ func (a *app) server() (*url.URL, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseServer(firstOf(known.Server, DefaultServer))
+	return parseServer(cmp.Or(known.Server, DefaultServer))
 }
 
 func parseServer(raw string) (*url.URL, error) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync"
@@ -55,8 +56,8 @@ func (d *display) accepted(verb, name string, added addition) {
 	if d.out.json {
 		_ = d.out.message(added.response)
 	} else {
-		_ = d.out.printf("%s  %s  v%d  %s  %s\n", d.out.paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)), oneLine(name),
-			doc.GetVersion(), d.out.paint(stateStyle(doc.GetState()), stateText(doc.GetState())), shortDoc(doc.GetName()))
+		d.out.printf("%s  %s  v%d  %s  %s\n", d.out.paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)), oneLine(name),
+			doc.GetVersion(), d.out.paint(stateStyle(doc.GetState()), enumText(doc.GetState())), shortDoc(doc.GetName()))
 	}
 	d.draw(true)
 }
@@ -90,11 +91,11 @@ func (d *display) ended(name string, e ending) {
 		d.bad++
 		text := errorText(e.err)
 		if text == "" {
-			text = "processing ended in state " + stateText(e.state)
+			text = "processing ended in state " + enumText(e.state)
 		}
 		_, _ = fmt.Fprintf(d.out.err, "failed       %s: %s\n", oneLine(name), oneLine(text))
 	}
-	word, colour := strings.ToLower(stateText(e.state)), green
+	word, colour := strings.ToLower(enumText(e.state)), green
 	if e.unchanged {
 		word, colour = "unchanged", dim
 	}
@@ -102,7 +103,7 @@ func (d *display) ended(name string, e ending) {
 	case d.out.json && e.msg != nil:
 		_ = d.out.message(e.msg)
 	case !d.out.json && succeeded(e.state):
-		_ = d.out.printf("%s  %s\n", d.out.paint(colour, fmt.Sprintf("%-11s", word)), oneLine(name))
+		d.out.printf("%s  %s\n", d.out.paint(colour, fmt.Sprintf("%-11s", word)), oneLine(name))
 	}
 	for _, warning := range e.warnings {
 		_, _ = fmt.Fprintf(d.out.err, "warning      %s: %s\n", oneLine(name), oneLine(strings.TrimSpace(warning)))
@@ -114,8 +115,8 @@ func (d *display) ended(name string, e ending) {
 func (d *display) progress(p *granaryv1.Progress) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	name := firstOf(p.GetDisplayName(), shortDoc(p.GetDocument()))
-	d.current = strings.ToLower(stateText(p.GetState())) + " " + oneLine(name)
+	name := cmp.Or(p.GetDisplayName(), shortDoc(p.GetDocument()))
+	d.current = strings.ToLower(enumText(p.GetState())) + " " + oneLine(name)
 	if p.GetFraction() > 0 {
 		d.current += fmt.Sprintf(" %.0f%%", p.GetFraction()*100)
 	}

@@ -65,23 +65,19 @@ func (a *app) docList() *cobra.Command {
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		req := &granaryv1.ListDocumentsRequest{Parent: kbName(args[0]), PageSize: listPage, Filter: *filter, OrderBy: *orderBy}
 		for _, text := range *states {
-			n, err := parseEnum(granaryv1.DocumentState(0).Descriptor(), text)
+			state, err := parseEnumFlag[granaryv1.DocumentState]("--state", text)
 			if err != nil {
-				return usagef("--state: %s", err)
+				return err
 			}
-			req.States = append(req.States, granaryv1.DocumentState(n))
+			req.States = append(req.States, state)
 		}
 		all, err := listAll(ctx, s, s.docs.ListDocuments, req)
-		return out.show(all, err, func() error { return out.documents(all.GetDocuments()) })
+		return out.show(all, err, func() { out.documents(all.GetDocuments()) })
 	})
 	return cmd
 }
 
-func (o *output) documents(docs []*granaryv1.Document) error {
-	if len(docs) == 0 {
-		o.notef("no documents")
-		return nil
-	}
+func (o *output) documents(docs []*granaryv1.Document) {
 	var rows [][]cell
 	for _, d := range docs {
 		rows = append(rows, []cell{
@@ -90,12 +86,12 @@ func (o *output) documents(docs []*granaryv1.Document) error {
 			{stamp(d.GetUpdateTime()), dim}, {d.GetDisplayName(), plain}, {errorText(d.GetError()), red},
 		})
 	}
-	return o.table([]string{"ID", "VERSION", "STATE", "CHUNKS", "BYTES", "UPDATED", "NAME", "ERROR"}, rows)
+	o.list("no documents", []string{"ID", "VERSION", "STATE", "CHUNKS", "BYTES", "UPDATED", "NAME", "ERROR"}, rows)
 }
 
 // progressText is a document's state, with the share of the stage that is done.
 func progressText(d *granaryv1.Document) string {
-	text := stateText(d.GetState())
+	text := enumText(d.GetState())
 	if p := d.GetProgress(); p > 0 && p < 1 && !terminal(d.GetState()) {
 		text += fmt.Sprintf(" %.0f%%", p*100)
 	}
@@ -104,11 +100,11 @@ func progressText(d *granaryv1.Document) string {
 
 // documentOf prints res, an answer about d.
 func (o *output) documentOf(res proto.Message, d *granaryv1.Document, err error) error {
-	return o.show(res, err, func() error { return o.document(d) })
+	return o.show(res, err, func() { o.document(d) })
 }
 
 // document prints all there is to say about one.
-func (o *output) document(d *granaryv1.Document) error {
+func (o *output) document(d *granaryv1.Document) {
 	searchable := "no"
 	if v := d.GetSearchableVersion(); v > 0 {
 		searchable = fmt.Sprintf("version %d", v)
@@ -125,7 +121,7 @@ func (o *output) document(d *granaryv1.Document) error {
 	if d.GetPages() > 0 {
 		pages = fmt.Sprint(d.GetPages())
 	}
-	return o.pairs(map[string]style{"state": stateStyle(d.GetState()), "error": red}, [][2]string{
+	o.pairs(map[string]style{"state": stateStyle(d.GetState()), "error": red}, [][2]string{
 		{"name", d.GetName()},
 		{"display name", d.GetDisplayName()},
 		{"title", d.GetTitle()},
@@ -174,7 +170,7 @@ func (a *app) docDelete() *cobra.Command {
 					printFailure(out.err, "failed "+oneLine(arg)+": ", s.explain(ctx, err))
 					continue
 				}
-				if err := out.show(res, nil, func() error { return out.printf("deleted %s\n", shortDoc(arg)) }); err != nil {
+				if err := out.show(res, nil, func() { out.printf("deleted %s\n", shortDoc(arg)) }); err != nil {
 					return err
 				}
 			}
@@ -232,26 +228,23 @@ func (a *app) docChunks() *cobra.Command {
 			all, err := named(ctx, s, args[0], args[1], func(name string) (*granaryv1.ListChunksResponse, error) {
 				return listAll(ctx, s, s.docs.ListChunks, &granaryv1.ListChunksRequest{Parent: name, PageSize: chunkPage})
 			})
-			return out.show(all, err, func() error { return out.chunks(all.GetChunks()) })
+			return out.show(all, err, func() { out.chunks(all.GetChunks()) })
 		}),
 	}
 }
 
-func (o *output) chunks(chunks []*granaryv1.Chunk) error {
+func (o *output) chunks(chunks []*granaryv1.Chunk) {
 	if len(chunks) == 0 {
 		o.notef("no chunks")
-		return nil
+		return
 	}
 	var rows [][]cell
 	for _, c := range chunks {
-		vector := "no"
-		if c.GetEmbedded() {
-			vector = "yes"
-		}
-		rows = append(rows, cells(fmt.Sprint(c.GetOrdinal()), pageText(c.GetPage()), fmt.Sprintf("%d-%d", c.GetStart(), c.GetEnd()),
-			orHyphen(c.GetLanguage()), vector, orHyphen(strings.Join(c.GetHeadings(), " > ")), c.GetText()))
+
+		rows = append(rows, cells(fmt.Sprint(c.GetOrdinal()), dashZero(c.GetPage()), fmt.Sprintf("%d-%d", c.GetStart(), c.GetEnd()),
+			dash(c.GetLanguage()), yesNo(c.GetEmbedded()), dash(strings.Join(c.GetHeadings(), " > ")), c.GetText()))
 	}
-	return o.table([]string{"CHUNK", "PAGE", "BYTES", "LANGUAGE", "VECTOR", "HEADING", "TEXT"}, rows)
+	o.table([]string{"CHUNK", "PAGE", "BYTES", "LANGUAGE", "VECTOR", "HEADING", "TEXT"}, rows)
 }
 
 func (a *app) docText() *cobra.Command {
@@ -271,11 +264,12 @@ the output of --markdown.`,
 			if err != nil {
 				return err
 			}
-			return out.show(all, nil, func() error {
+			return out.show(all, nil, func() {
 				if out.tty {
-					return out.printf("%s\n", sanitize(all.GetText()))
+					out.printf("%s\n", sanitize(all.GetText()))
+					return
 				}
-				return out.printf("%s", all.GetText())
+				out.printf("%s", all.GetText())
 			})
 		}),
 	}

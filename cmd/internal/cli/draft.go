@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -38,9 +39,6 @@ func draftName(of, arg string) string {
 	return kbName(of) + "/drafts/" + arg
 }
 
-// shortDraft is the id in the name of a draft, and the number in that of a source.
-func shortDraft(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
-
 func (a *app) draftCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create KB [NAME]",
@@ -54,12 +52,8 @@ func (a *app) draftCreate() *cobra.Command {
 		if len(args) > 1 {
 			req.DraftId = args[1]
 		}
-		var res *granaryv1.CreateDraftResponse
-		err := s.retry(ctx, func(ctx context.Context) (err error) {
-			res, err = call(ctx, s, s.drafts.CreateDraft, req)
-			return err
-		})
-		return out.show(res, err, func() error { return out.printf("%s\n", shortDraft(res.GetDraft().GetName())) })
+		res, err := callWithRetry(ctx, s, s.drafts.CreateDraft, req)
+		return out.show(res, err, func() { out.printf("%s\n", lastSegment(res.GetDraft().GetName())) })
 	})
 	return cmd
 }
@@ -72,17 +66,13 @@ func (a *app) draftList() *cobra.Command {
 		Args:    exactArgs("KB"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := call(ctx, s, s.drafts.ListDrafts, &granaryv1.ListDraftsRequest{Parent: kbName(args[0])})
-			return out.show(all, err, func() error {
-				if len(all.GetDrafts()) == 0 {
-					out.notef("no drafts")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, d := range all.GetDrafts() {
-					rows = append(rows, cells(shortDraft(d.GetName()), fmt.Sprint(d.GetSourceCount()), out.bytesText(d.GetSizeBytes()),
+					rows = append(rows, cells(lastSegment(d.GetName()), fmt.Sprint(d.GetSourceCount()), out.bytesText(d.GetSizeBytes()),
 						stamp(d.GetCreateTime()), stamp(d.GetExpireTime())))
 				}
-				return out.table([]string{"DRAFT", "SOURCES", "BYTES", "CREATED", "EXPIRES"}, rows)
+				out.list("no drafts", []string{"DRAFT", "SOURCES", "BYTES", "CREATED", "EXPIRES"}, rows)
 			})
 		}),
 	}
@@ -96,19 +86,19 @@ func (a *app) draftShow() *cobra.Command {
 		Args:    exactArgs("KB", "DRAFT"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.drafts.GetDraft, &granaryv1.GetDraftRequest{Name: draftName(args[0], args[1])})
-			return out.show(res, err, func() error {
+			return out.show(res, err, func() {
 				d := res.GetDraft()
 				out.notef("%d sources, expires %s", d.GetSourceCount(), stamp(d.GetExpireTime()))
-				return out.draftSources(d.GetSources(), false)
+				out.draftSources(d.GetSources(), false)
 			})
 		}),
 	}
 }
 
 // draftSources lists sources, with what an estimate says of them.
-func (o *output) draftSources(sources []*granaryv1.DraftSource, estimated bool) error {
+func (o *output) draftSources(sources []*granaryv1.DraftSource, estimated bool) {
 	if len(sources) == 0 {
-		return nil
+		return
 	}
 	header := []string{"SOURCE", "BYTES", "TYPE", "PAGES", "NAME", "ERROR"}
 	if estimated {
@@ -116,13 +106,13 @@ func (o *output) draftSources(sources []*granaryv1.DraftSource, estimated bool) 
 	}
 	var rows [][]cell
 	for _, s := range sources {
-		row := cells(shortDraft(s.GetName()), o.bytesText(s.GetSizeBytes()), orHyphen(s.GetMediaType()), pageText(s.GetPages()))
+		row := cells(lastSegment(s.GetName()), o.bytesText(s.GetSizeBytes()), dash(s.GetMediaType()), dashZero(s.GetPages()))
 		if estimated {
-			row = append(row, cells(fmt.Sprint(s.GetChunkCount()), orHyphen(strings.ToLower(shortEnum(s.GetEffect().Descriptor(), s.GetEffect().Number()))))...)
+			row = append(row, cells(fmt.Sprint(s.GetChunkCount()), dash(strings.ToLower(enumText(s.GetEffect()))))...)
 		}
-		rows = append(rows, append(row, cell{firstOf(s.GetDisplayName(), s.GetSourceUrl()), plain}, cell{errorText(s.GetError()), red}))
+		rows = append(rows, append(row, cell{cmp.Or(s.GetDisplayName(), s.GetSourceUrl()), plain}, cell{errorText(s.GetError()), red}))
 	}
-	return o.table(header, rows)
+	o.table(header, rows)
 }
 
 func (a *app) draftAdd() *cobra.Command {
@@ -166,9 +156,7 @@ func (a *app) draftRemove() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if err := out.printf("removed %s\n", oneLine(n)); err != nil {
-					return err
-				}
+				out.printf("removed %s\n", oneLine(n))
 			}
 			return nil
 		}),
@@ -234,12 +222,8 @@ The command returns when all documents are durably queued, or with --wait when a
 			waiting.start(ctx)
 			defer waiting.stop()
 		}
-		var res *granaryv1.CommitDraftResponse
-		err := s.retry(ctx, func(ctx context.Context) (err error) {
-			res, err = call(ctx, s, s.drafts.CommitDraft, req)
-			return err
-		})
-		if err := out.show(res, err, func() error { return out.committed(res) }); err != nil || waiting == nil {
+		res, err := callWithRetry(ctx, s, s.drafts.CommitDraft, req)
+		if err := out.show(res, err, func() { out.committed(res) }); err != nil || waiting == nil {
 			return err
 		}
 		show.total(len(res.GetDocuments()), true)
@@ -257,7 +241,7 @@ The command returns when all documents are durably queued, or with --wait when a
 }
 
 // committed says what became of each source.
-func (o *output) committed(res *granaryv1.CommitDraftResponse) error {
+func (o *output) committed(res *granaryv1.CommitDraftResponse) {
 	added, changed, same := 0, 0, 0
 	for _, d := range res.GetDocuments() {
 		verb := "added"
@@ -271,13 +255,10 @@ func (o *output) committed(res *granaryv1.CommitDraftResponse) error {
 		default:
 			added++
 		}
-		if err := o.printf("%s  %s  %s\n", o.paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)),
-			oneLine(d.GetDocument().GetDisplayName()), shortDoc(d.GetDocument().GetName())); err != nil {
-			return err
-		}
+		o.printf("%s  %s  %s\n", o.paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)),
+			oneLine(d.GetDocument().GetDisplayName()), shortDoc(d.GetDocument().GetName()))
 	}
 	o.notef("%d added, %d new versions, %d unchanged", added, changed, same)
-	return nil
 }
 
 func (a *app) draftDelete() *cobra.Command {
@@ -288,17 +269,14 @@ func (a *app) draftDelete() *cobra.Command {
 		Args:    exactArgs("KB", "DRAFT"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.drafts.DeleteDraft, &granaryv1.DeleteDraftRequest{Name: draftName(args[0], args[1])})
-			return out.show(res, err, func() error { return out.printf("deleted %s\n", oneLine(shortDraft(args[1]))) })
+			return out.show(res, err, func() { out.printf("deleted %s\n", oneLine(lastSegment(args[1]))) })
 		}),
 	}
 }
 
-func draftNames(ctx context.Context, s *session, args []string) (names []string, err error) {
+func draftNames(ctx context.Context, s *session, args []string) ([]string, error) {
 	res, err := call(ctx, s, s.drafts.ListDrafts, &granaryv1.ListDraftsRequest{Parent: kbName(args[0])})
-	for _, d := range res.GetDrafts() {
-		names = append(names, described(shortDraft(d.GetName()), d.GetDisplayName()))
-	}
-	return names, err
+	return completions(res.GetDrafts(), (*granaryv1.Draft).GetDisplayName), err
 }
 
 // previewLife is how long the draft behind a preview is kept if nobody is left to delete it.

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 
@@ -155,12 +156,7 @@ func (d details) notes(message string) []string {
 		}
 		lines = append(lines, line)
 	}
-	keys := make([]string, 0, len(d.metadata))
-	for k := range d.metadata {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
-	for _, k := range keys {
+	for _, k := range slices.Sorted(maps.Keys(d.metadata)) {
 		lines = append(lines, k+" = "+d.metadata[k])
 	}
 	if d.retry {
@@ -224,4 +220,12 @@ func dialCause(err error) string {
 		return op.Err.Error()
 	}
 	return err.Error()
+}
+
+// reasonOf returns the stable reason of an RPC error, or "".
+func reasonOf(err error) string {
+	if rpc, ok := errors.AsType[*connect.Error](err); ok {
+		return detailsOf(rpc).reason
+	}
+	return ""
 }

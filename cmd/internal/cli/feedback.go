@@ -29,11 +29,7 @@ func saysFlag(cmd *cobra.Command, usage string) func() (granaryv1.FeedbackKind, 
 		if *says == "" {
 			return 0, nil
 		}
-		n, err := parseEnum(granaryv1.FeedbackKind(0).Descriptor(), *says)
-		if err != nil {
-			return 0, usagef("--says: %v", err)
-		}
-		return granaryv1.FeedbackKind(n), nil
+		return parseEnumFlag[granaryv1.FeedbackKind]("--says", *says)
 	}
 }
 
@@ -74,7 +70,7 @@ func (a *app) feedbackGive() *cobra.Command {
 		} else {
 			res, err = named(ctx, s, args[0], *doc, give)
 		}
-		return out.show(res, err, func() error { return out.printf("feedback recorded: %s\n", feedbackText(res.GetFeedback())) })
+		return out.show(res, err, func() { out.printf("feedback recorded: %s\n", feedbackText(res.GetFeedback())) })
 	})
 	return cmd
 }
@@ -82,7 +78,7 @@ func (a *app) feedbackGive() *cobra.Command {
 func feedbackText(f *granaryv1.Feedback) string {
 	text := fmt.Sprintf("%d of 5", f.GetRating())
 	if f.GetKind() != 0 {
-		text += ", " + flagName(shortEnum(f.GetKind().Descriptor(), f.GetKind().Number()))
+		text += ", " + flagName(enumText(f.GetKind()))
 	}
 	return text
 }
@@ -102,20 +98,16 @@ func (a *app) feedbackList() *cobra.Command {
 			return err
 		}
 		all, err := listAll(ctx, s, s.search.ListFeedback, &granaryv1.ListFeedbackRequest{KnowledgeBase: kbName(args[0]), Kind: kind, PageSize: 200})
-		return out.show(all, err, func() error {
-			if len(all.GetFeedback()) == 0 {
-				out.notef("no feedback yet")
-				return nil
-			}
+		return out.show(all, err, func() {
 			var rows [][]cell
 			for _, f := range all.GetFeedback() {
 				says := "-"
 				if f.GetKind() != 0 {
-					says = flagName(shortEnum(f.GetKind().Descriptor(), f.GetKind().Number()))
+					says = flagName(enumText(f.GetKind()))
 				}
 				rows = append(rows, cells(stamp(f.GetCreateTime()), dash(f.GetPrincipal()), fmt.Sprint(f.GetRating()), says, dash(f.GetQuery()), dash(shortDoc(f.GetDocument())), dash(f.GetComment())))
 			}
-			return out.table([]string{"TIME", "PRINCIPAL", "RATING", "VERDICT", "QUERY", "DOCUMENT", "COMMENT"}, rows)
+			out.list("no feedback yet", []string{"TIME", "PRINCIPAL", "RATING", "VERDICT", "QUERY", "DOCUMENT", "COMMENT"}, rows)
 		})
 	})
 	return cmd

@@ -2,18 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -60,7 +56,7 @@ func (a *app) fileAdd() *cobra.Command {
 				res, err = s.uploadFile(ctx, spec, path)
 				return err
 			})
-			if err := out.show(res, err, func() error { return out.printf("%s %s\n", shortFile(res.GetFile().GetName()), sanitize(path)) }); err != nil {
+			if err := out.show(res, err, func() { out.printf("%s %s\n", shortFile(res.GetFile().GetName()), sanitize(path)) }); err != nil {
 				return err
 			}
 		}
@@ -89,14 +85,11 @@ func (s *session) uploadFile(ctx context.Context, spec *granaryv1.FileSpec, path
 	if err != nil {
 		return nil, err
 	}
-	err = stream.Send(&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}})
-	if err == nil {
-		err = sendParts(f, func(part []byte) error {
-			return stream.Send(&granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Data{Data: part}})
+	err = sendParts(stream.Send, &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}}, f, uploadPart,
+		func(data []byte) *granaryv1.UploadFileRequest {
+			return &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Data{Data: data}}
 		})
-	}
-	// io.EOF means that the server answered early; its answer says why.
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil {
 		return nil, err
 	}
 	return stream.CloseAndReceive()
@@ -116,12 +109,8 @@ duplicate.`,
 			for _, id := range args[1:] {
 				req.Documents = append(req.Documents, &granaryv1.FileDocument{File: id})
 			}
-			var res *granaryv1.BatchCreateDocumentsResponse
-			err := s.retry(ctx, func(ctx context.Context) (err error) {
-				res, err = call(ctx, s, s.docs.BatchCreateDocuments, req)
-				return err
-			})
-			return out.show(res, err, func() error { return out.printf("%s\n", countsText(res.GetStateCounts())) })
+			res, err := callWithRetry(ctx, s, s.docs.BatchCreateDocuments, req)
+			return out.show(res, err, func() { out.printf("%s\n", countsText(res.GetStateCounts())) })
 		}),
 	}
 }
@@ -136,16 +125,12 @@ func (a *app) fileList() *cobra.Command {
 	purpose := cmd.Flags().String("purpose", "", "filter by purpose")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 		all, err := listAll(ctx, s, s.files.ListFiles, &granaryv1.ListFilesRequest{PageSize: listPage, Purpose: *purpose})
-		return out.show(all, err, func() error {
-			if len(all.GetFiles()) == 0 {
-				out.notef("no files")
-				return nil
-			}
+		return out.show(all, err, func() {
 			var rows [][]cell
 			for _, f := range all.GetFiles() {
 				rows = append(rows, cells(shortFile(f.GetName()), out.bytesText(f.GetSizeBytes()), stamp(f.GetCreateTime()), dash(stamp(f.GetExpireTime())), dash(f.GetPurpose()), f.GetDisplayName()))
 			}
-			return out.table([]string{"ID", "BYTES", "CREATED", "EXPIRES", "PURPOSE", "NAME"}, rows)
+			out.list("no files", []string{"ID", "BYTES", "CREATED", "EXPIRES", "PURPOSE", "NAME"}, rows)
 		})
 	})
 	return cmd
@@ -160,8 +145,8 @@ func (a *app) fileGet() *cobra.Command {
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.files.GetFile, &granaryv1.GetFileRequest{Name: args[0]})
 			f := res.GetFile()
-			return out.show(res, err, func() error {
-				return out.pairs(nil, [][2]string{{"id", shortFile(f.GetName())}, {"name", f.GetDisplayName()}, {"purpose", f.GetPurpose()}, {"type", f.GetMediaType()},
+			return out.show(res, err, func() {
+				out.pairs(nil, [][2]string{{"id", shortFile(f.GetName())}, {"name", f.GetDisplayName()}, {"purpose", f.GetPurpose()}, {"type", f.GetMediaType()},
 					{"bytes", out.bytesText(f.GetSizeBytes())}, {"sha256", f.GetSha256()}, {"created", stamp(f.GetCreateTime())}, {"created by", f.GetCreator()},
 					{"expires", stamp(f.GetExpireTime())}})
 			})
@@ -180,13 +165,11 @@ func (a *app) fileDownload() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer func() { _ = stream.Close() }()
 			var size, got int64
-			err = receiveArchive(a.env.Stdout, func() ([]byte, error) {
-				msg, err := stream.Receive()
-				size += msg.GetFile().GetSizeBytes()
-				got += int64(len(msg.GetData()))
-				return msg.GetData(), err
+			err = receiveAll(stream, func(msg *granaryv1.DownloadFileResponse) error {
+				n, err := a.env.Stdout.Write(msg.GetData())
+				size, got = size+msg.GetFile().GetSizeBytes(), got+int64(n)
+				return err
 			})
 			if err == nil && got != size {
 				err = fmt.Errorf("the download is incomplete (%d of %d bytes); run the command again", got, size)
@@ -205,12 +188,8 @@ func (a *app) fileDelete() *cobra.Command {
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			for _, id := range args {
 				req := &granaryv1.DeleteFileRequest{Name: id, RequestId: requestID()}
-				var res *emptypb.Empty
-				err := s.retry(ctx, func(ctx context.Context) (err error) {
-					res, err = call(ctx, s, s.files.DeleteFile, req)
-					return err
-				})
-				if err := out.show(proto.Message(res), err, func() error { return out.printf("deleted %s\n", shortFile(sanitize(id))) }); err != nil {
+				res, err := callWithRetry(ctx, s, s.files.DeleteFile, req)
+				if err := out.show(res, err, func() { out.printf("deleted %s\n", shortFile(sanitize(id))) }); err != nil {
 					return err
 				}
 			}

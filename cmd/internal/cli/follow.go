@@ -26,7 +26,7 @@ func (p *planner) follow(ctx context.Context, to place) ([]*granaryv1.Document, 
 		return nil, err
 	}
 	all, err := listAll(ctx, p.session, p.session.docs.ListDocuments,
-		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: listMost, OriginPrefix: former})
+		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: listPage, OriginPrefix: former})
 	if err != nil {
 		return nil, err
 	}
@@ -49,12 +49,12 @@ func (p *planner) follow(ctx context.Context, to place) ([]*granaryv1.Document, 
 
 // formerly is the origin of the folder that a place was before; "" if there is none.
 func (p *planner) formerly(ctx context.Context, now place) (string, error) {
-	req := &granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: listMost}
+	req := &granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: listPage}
 	names := map[string][]string{} // below the folder, by hash
 	files := 0
 	for _, src := range p.set.list {
 		rel, ok := strings.CutPrefix(src.from, now.base)
-		if !ok || src.file == "" || files == listMost {
+		if !ok || src.file == "" || files == listPage {
 			continue
 		}
 		sum, err := src.sum()

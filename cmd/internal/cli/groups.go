@@ -27,12 +27,12 @@ a second.`,
 	return cmd
 }
 
-func (o *output) groups(list ...*granaryv1.Group) error {
+func (o *output) groups(list ...*granaryv1.Group) {
 	var rows [][]cell
 	for _, g := range list {
 		rows = append(rows, cells(g.GetId(), fmt.Sprint(g.GetMemberCount())))
 	}
-	return o.table([]string{"GROUP", "MEMBERS"}, rows)
+	o.table([]string{"GROUP", "MEMBERS"}, rows)
 }
 
 func (a *app) groupSet() *cobra.Command {
@@ -43,7 +43,7 @@ func (a *app) groupSet() *cobra.Command {
 		Args:    minArgs("GROUP"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.groups.SetGroup, &granaryv1.SetGroupRequest{Group: shortGroup(args[0]), Members: args[1:], RequestId: requestID()})
-			return out.show(res, err, func() error { return out.groups(res.GetGroup()) })
+			return out.show(res, err, func() { out.groups(res.GetGroup()) })
 		}),
 	}
 }
@@ -65,7 +65,7 @@ func (a *app) groupChange(verb, short string) *cobra.Command {
 				}
 			}
 			res, err := call(ctx, s, s.groups.UpdateGroupMembers, req)
-			return out.show(res, err, func() error { return out.groups(res.GetGroup()) })
+			return out.show(res, err, func() { out.groups(res.GetGroup()) })
 		}),
 	}
 }
@@ -78,12 +78,12 @@ func (a *app) groupList() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.groups.ListGroups, &granaryv1.ListGroupsRequest{PageSize: listPage})
-			return out.show(all, err, func() error {
+			return out.show(all, err, func() {
 				if len(all.GetGroups()) == 0 {
 					out.notef("no groups in the directory; groups in tokens still apply")
-					return nil
+					return
 				}
-				return out.groups(all.GetGroups()...)
+				out.groups(all.GetGroups()...)
 			})
 		}),
 	}
@@ -97,12 +97,12 @@ func (a *app) groupMembers() *cobra.Command {
 		Args:    exactArgs("GROUP"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := listAll(ctx, s, s.groups.ListGroupMembers, &granaryv1.ListGroupMembersRequest{Group: shortGroup(args[0]), PageSize: listPage})
-			return out.show(all, err, func() error {
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, member := range all.GetMembers() {
 					rows = append(rows, cells(member))
 				}
-				return out.table([]string{"MEMBER"}, rows)
+				out.table([]string{"MEMBER"}, rows)
 			})
 		}),
 	}
@@ -117,7 +117,7 @@ func (a *app) groupDelete() *cobra.Command {
 		Args:    exactArgs("GROUP"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.groups.DeleteGroup, &granaryv1.DeleteGroupRequest{Group: shortGroup(args[0])})
-			return out.show(res, err, func() error { return out.printf("deleted group %s\n", oneLine(shortGroup(args[0]))) })
+			return out.show(res, err, func() { out.printf("deleted group %s\n", oneLine(shortGroup(args[0]))) })
 		}),
 	}
 }

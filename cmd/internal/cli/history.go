@@ -50,7 +50,7 @@ deleted. You can search, compare and restore the revisions marked as KEPT.`,
 				break
 			}
 		}
-		return out.show(all, nil, func() error { return out.revisions(all) })
+		return out.show(all, nil, func() { out.revisions(all) })
 	})
 	return cmd
 }
@@ -82,30 +82,19 @@ func (s *session) documentID(ctx context.Context, base, arg string) (string, err
 	return shortDoc(res.GetDocument().GetName()), err
 }
 
-func (o *output) revisions(list *granaryv1.ListRevisionsResponse) error {
+func (o *output) revisions(list *granaryv1.ListRevisionsResponse) {
 	if len(list.GetRevisions()) == 0 {
 		o.notef("no revisions")
-		return nil
+		return
 	}
 	changes := map[string]string{"kb.created": "created", "document.indexed": "ready", "document.updated": "updated", "document.delete_requested": "deleted"}
 	var rows [][]cell
 	for _, r := range list.GetRevisions() {
-		kept := "yes"
-		if r.GetRevision() < list.GetHistory().GetOldestRevision() {
-			kept = "no"
-		}
+		kept := yesNo(r.GetRevision() >= list.GetHistory().GetOldestRevision())
 		rows = append(rows, cells(fmt.Sprint(r.GetRevision()), stamp(r.GetTime()), kept, cmp.Or(changes[r.GetType()], r.GetType()),
-			ordinalText(r.GetVersion()), cmp.Or(r.GetDisplayName(), shortDoc(r.GetDocument()), "-")))
+			dashZero(r.GetVersion()), cmp.Or(r.GetDisplayName(), shortDoc(r.GetDocument()), "-")))
 	}
-	return o.table([]string{"REVISION", "TIME", "KEPT", "CHANGE", "VERSION", "DOCUMENT"}, rows)
-}
-
-// ordinalText prints what counts from 1.
-func ordinalText[N int | int64](n N) string {
-	if n == 0 {
-		return "-"
-	}
-	return fmt.Sprint(n)
+	o.table([]string{"REVISION", "TIME", "KEPT", "CHANGE", "VERSION", "DOCUMENT"}, rows)
 }
 
 func (o *output) historyText(k *granaryv1.KnowledgeBase) string {
@@ -197,7 +186,7 @@ func (r *restore) to(base, revision string) error {
 }
 
 func (r *restore) report(ctx context.Context, s *session, out *output, res *granaryv1.RestoreKnowledgeBaseResponse, err error) error {
-	switch err := out.show(res, err, func() error { return out.restored(res) }); {
+	switch err := out.show(res, err, func() { out.restored(res) }); {
 	case err != nil:
 		return err
 	case r.request.GetValidateOnly():
@@ -219,11 +208,7 @@ func (s *session) awaitProcessed(ctx context.Context, out *output, name string) 
 		if err != nil {
 			return err
 		}
-		counts, rests := res.GetKnowledgeBase().GetDocumentCounts(), true
-		for state := range counts {
-			rests = rests && terminal(granaryv1.DocumentState(granaryv1.DocumentState_value["DOCUMENT_STATE_"+state]))
-		}
-		if rests {
+		if counts := res.GetKnowledgeBase().GetDocumentCounts(); allTerminal(counts) {
 			out.notef("documents now: %s", countsText(counts))
 			return nil
 		}
@@ -233,20 +218,15 @@ func (s *session) awaitProcessed(ctx context.Context, out *output, name string) 
 	}
 }
 
-func (o *output) restored(res *granaryv1.RestoreKnowledgeBaseResponse) error {
-	if len(res.GetDocuments()) == 0 {
-		o.notef("nothing to restore: the documents already match this revision")
-		return nil
-	}
+func (o *output) restored(res *granaryv1.RestoreKnowledgeBaseResponse) {
 	var rows [][]cell
 	for _, d := range res.GetDocuments() {
-		rows = append(rows, cells(shortEnum(d.GetOutcome().Descriptor(), d.GetOutcome().Number()), cmp.Or(d.GetDisplayName(), shortDoc(d.GetDocument())), outcomeNote(d)))
+		rows = append(rows, cells(enumText(d.GetOutcome()), cmp.Or(d.GetDisplayName(), shortDoc(d.GetDocument())), outcomeNote(d)))
 	}
-	err := o.table([]string{"OUTCOME", "DOCUMENT", "NOTE"}, rows)
+	o.list("nothing to restore: the documents already match this revision", []string{"OUTCOME", "DOCUMENT", "NOTE"}, rows)
 	if len(rows) > 1 {
 		o.notef("listed %d of %s", len(rows), countsText(res.GetCounts()))
 	}
-	return err
 }
 
 func outcomeNote(d *granaryv1.RestoredDocument) string {

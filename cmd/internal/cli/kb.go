@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -68,7 +69,7 @@ changes to those defaults.`,
 			req.Config = set.config
 		}
 		res, err := call(ctx, s, s.kbs.CreateKnowledgeBase, req)
-		return out.show(res, err, func() error { return out.knowledgeBase(res.GetKnowledgeBase()) })
+		return out.show(res, err, func() { out.knowledgeBase(res.GetKnowledgeBase()) })
 	})
 	return cmd
 }
@@ -82,7 +83,7 @@ func (a *app) kbGet() *cobra.Command {
 		Args: exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.kbs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: kbName(args[0])})
-			return out.show(res, err, func() error { return out.knowledgeBase(res.GetKnowledgeBase()) })
+			return out.show(res, err, func() { out.knowledgeBase(res.GetKnowledgeBase()) })
 		}),
 	}
 }
@@ -97,16 +98,12 @@ func (a *app) kbList() *cobra.Command {
 	workspace := cmd.Flags().String("workspace", "", "filter by workspace")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 		all, err := listAll(ctx, s, s.kbs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: listPage, Workspace: shortWorkspace(*workspace)})
-		return out.show(all, err, func() error {
-			if len(all.GetKnowledgeBases()) == 0 {
-				out.notef("no knowledge bases; create one with: granary kb create NAME")
-				return nil
-			}
+		return out.show(all, err, func() {
 			var rows [][]cell
 			for _, k := range all.GetKnowledgeBases() {
 				rows = append(rows, cells(shortKB(k.GetName()), dash(k.GetWorkspace()), stamp(k.GetCreateTime()), k.GetDisplayName()))
 			}
-			return out.table([]string{"NAME", "WORKSPACE", "CREATED", "DISPLAY NAME"}, rows)
+			out.list("no knowledge bases; create one with: granary kb create NAME", []string{"NAME", "WORKSPACE", "CREATED", "DISPLAY NAME"}, rows)
 		})
 	})
 	return cmd
@@ -164,7 +161,7 @@ flag name, a setting's path, or a group such as config.chunking or config.`,
 		res, err := call(ctx, s, s.kbs.UpdateKnowledgeBase, &granaryv1.UpdateKnowledgeBaseRequest{
 			KnowledgeBase: target, UpdateMask: mask, RequestId: requestID(),
 		})
-		return out.show(res, err, func() error { return out.knowledgeBase(res.GetKnowledgeBase()) })
+		return out.show(res, err, func() { out.knowledgeBase(res.GetKnowledgeBase()) })
 	})
 	return cmd
 }
@@ -215,7 +212,7 @@ terminal; scripts must pass --yes.`,
 		res, err := call(ctx, s, s.kbs.DeleteKnowledgeBase, &granaryv1.DeleteKnowledgeBaseRequest{
 			Name: kbName(args[0]), RequestId: requestID(),
 		})
-		return out.show(res, err, func() error { return out.printf("deleted %s\n", shortKB(args[0])) })
+		return out.show(res, err, func() { out.printf("deleted %s\n", shortKB(args[0])) })
 	})
 	return cmd
 }
@@ -244,12 +241,12 @@ func (a *app) confirm(ctx context.Context, question string) error {
 }
 
 // knowledgeBase prints all there is to say about one.
-func (o *output) knowledgeBase(k *granaryv1.KnowledgeBase) error {
+func (o *output) knowledgeBase(k *granaryv1.KnowledgeBase) {
 	documents := countsText(k.GetDocumentCounts())
 	if limit := k.GetDocumentLimit(); limit > 0 {
 		documents += fmt.Sprintf(" (limit %d)", limit)
 	}
-	if err := o.pairs(nil, [][2]string{
+	o.pairs(nil, [][2]string{
 		{"name", shortKB(k.GetName())},
 		{"display name", k.GetDisplayName()},
 		{"description", k.GetDescription()},
@@ -271,44 +268,38 @@ func (o *output) knowledgeBase(k *granaryv1.KnowledgeBase) error {
 		{"revision", fmt.Sprint(k.GetRevision())},
 		{"etag", k.GetEtag()},
 		{"uid", k.GetUid()},
-	}); err != nil || k.GetEffectiveConfig() == nil {
-		return err
+	})
+	if k.GetEffectiveConfig() == nil {
+		return
 	}
-	if err := o.printf("\n"); err != nil {
-		return err
-	}
-	return o.effective(k.GetEffectiveConfig())
+	o.printf("\n")
+	o.effective(k.GetEffectiveConfig())
 }
 
 // effective prints the settings in force and where each came from.
-func (o *output) effective(e *granaryv1.EffectiveConfig) error {
+func (o *output) effective(e *granaryv1.EffectiveConfig) {
 	var rows [][]cell
 	walkSettings(e.GetConfig().ProtoReflect(), "", func(path, value string) {
 		layer := e.GetSources()[path]
 		if value == "" && layer == granaryv1.ConfigLayer_CONFIG_LAYER_UNSPECIFIED {
 			return // not set, and no default either
 		}
-		from := flagName(shortEnum(layer.Descriptor(), layer.Number()))
+		from := flagName(enumText(layer))
 		rows = append(rows, cells(path, value, strings.ReplaceAll(from, "-", " ")))
 	})
-	return o.table([]string{"SETTING", "VALUE", "FROM"}, rows)
+	o.table([]string{"SETTING", "VALUE", "FROM"}, rows)
 }
 
 // countsText prints documents by state, in the order of their names.
 func countsText(counts map[string]int64) string {
-	states := make([]string, 0, len(counts))
-	var total int64
-	for state, n := range counts {
-		total += n
-		states = append(states, fmt.Sprintf("%d %s", n, state))
-	}
-	if len(states) == 0 {
+	if len(counts) == 0 {
 		return "0"
 	}
-	sort.Slice(states, func(i, j int) bool {
-		_, a, _ := strings.Cut(states[i], " ")
-		_, b, _ := strings.Cut(states[j], " ")
-		return a < b
-	})
+	var states []string
+	var total int64
+	for _, state := range slices.Sorted(maps.Keys(counts)) {
+		total += counts[state]
+		states = append(states, fmt.Sprintf("%d %s", counts[state], state))
+	}
 	return fmt.Sprintf("%d: %s", total, strings.Join(states, ", "))
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"path"
 	"time"
 
@@ -20,16 +19,11 @@ func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition,
 	req := ad.description(s)
 	doc := s.doc
 	if len(req.GetUpdateMask().GetPaths()) > 0 {
-		err := ad.session.retry(ctx, func(ctx context.Context) error {
-			res, err := call(ctx, ad.session, ad.session.docs.UpdateDocument, req)
-			if err == nil {
-				doc = res.GetDocument()
-			}
-			return err
-		})
+		res, err := callWithRetry(ctx, ad.session, ad.session.docs.UpdateDocument, req)
 		if err != nil {
 			return "", addition{}, err
 		}
+		doc = res.GetDocument()
 		switch {
 		case s.was != "":
 			verb = "moved"
@@ -80,13 +74,9 @@ func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
 // overtaken reports whether somebody changed what the plan was made of: then the source is
 // sent, and the server decides.
 func overtaken(err error) bool {
-	var rpc *connect.Error
-	if !errors.As(err, &rpc) {
-		return false
-	}
-	switch rpc.Code() {
+	switch connect.CodeOf(err) {
 	case connect.CodeNotFound, connect.CodeAlreadyExists, connect.CodeFailedPrecondition:
-		return detailsOf(rpc).reason != "KNOWLEDGE_BASE_NOT_FOUND"
+		return reasonOf(err) != "KNOWLEDGE_BASE_NOT_FOUND"
 	}
 	return false
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -31,21 +32,17 @@ for.`,
 		Args: cobra.MaximumNArgs(1),
 	})
 	operator := cmd.Flags().Bool("operator", false, "save an operator token, for \"granary cluster\" and \"granary tenant\"; your tenant token is kept")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.local(func(ctx context.Context, out *output, args []string) error {
 		server, err := a.serverArg(args)
 		if err != nil {
 			return err
 		}
-		token, err := a.askToken(cmd.Context(), out, server)
+		token, err := a.askToken(ctx, out, server)
 		if err != nil {
 			return err
 		}
-		return a.login(cmd.Context(), out, server, token, *operator)
-	}
+		return a.login(ctx, out, server, token, *operator)
+	})
 	return cmd
 }
 
@@ -140,7 +137,7 @@ func (a *app) login(ctx context.Context, out *output, server *url.URL, token fou
 			out.notef("note: %s is set and overrides the saved login", name)
 		}
 	}
-	return out.show(answer, nil, func() error { return out.printf("logged in to %s as %s\n", s.server, who) })
+	return out.show(answer, nil, func() { out.printf("logged in to %s as %s\n", s.server, who) })
 }
 
 // check asks the server whether it takes the token, and whose it is.
@@ -203,7 +200,7 @@ the tokens stay valid until they expire or are revoked.`,
 			named = addressOf(u)
 		}
 		return a.forget(path, func(l *login.Logins) string {
-			server := firstOf(named, l.Server)
+			server := cmp.Or(named, l.Server)
 			if _, there := l.Servers[server]; !there {
 				return ""
 			}

@@ -31,10 +31,6 @@ func shortDoc(name string) string {
 	return name
 }
 
-func stateText(s granaryv1.DocumentState) string {
-	return shortEnum(s.Descriptor(), s.Number())
-}
-
 func stateStyle(s granaryv1.DocumentState) style {
 	switch s {
 	case granaryv1.DocumentState_DOCUMENT_STATE_READY:
@@ -85,4 +81,17 @@ func errorText(e *granaryv1.DocumentError) string {
 		text += ", next retry " + stamp(e.GetRetryTime())
 	}
 	return text
+}
+
+// lastSegment returns the id at the end of a resource name.
+func lastSegment(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
+
+// allTerminal reports whether counts, by state, include no document that is being processed.
+func allTerminal(counts map[string]int64) bool {
+	for state, n := range counts {
+		if n > 0 && !terminal(granaryv1.DocumentState(granaryv1.DocumentState_value["DOCUMENT_STATE_"+state])) {
+			return false
+		}
+	}
+	return true
 }

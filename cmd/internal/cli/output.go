@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -37,6 +38,8 @@ type output struct {
 	errTTY   bool // err is a terminal that can redraw a line
 	color    bool
 	width    int // columns of the terminal, 0 unknown
+
+	writeErr error // the first error of writing to out
 }
 
 // output settles the shared output flags.
@@ -65,14 +68,15 @@ func (a *app) output() (*output, error) {
 
 // show prints what a call came to: its error is returned, and its answer printed as
 // protobuf JSON with --json, else by text.
-func (o *output) show(answer proto.Message, err error, text func() error) error {
+func (o *output) show(answer proto.Message, err error, text func()) error {
 	switch {
 	case err != nil:
 		return err
 	case o.json:
 		return o.message(answer)
 	}
-	return text()
+	text()
+	return o.writeErr
 }
 
 // message prints m as protobuf JSON.
@@ -110,9 +114,10 @@ func (o *output) paint(s style, text string) string {
 	return "\x1b[" + string(s) + "m" + text + "\x1b[0m"
 }
 
-func (o *output) printf(format string, args ...any) error {
+// printf writes to standard output. The command fails at its end if a write did.
+func (o *output) printf(format string, args ...any) {
 	_, err := fmt.Fprintf(o.out, format, args...)
-	return err
+	o.writeErr = cmp.Or(o.writeErr, err)
 }
 
 // notef tells the reader something that is no result.
@@ -196,4 +201,21 @@ func (o *output) bytesText(n int64) string {
 		}
 	}
 	return fmt.Sprintf("%.1f %s", value, unit)
+}
+
+// yesNo formats a boolean.
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
+
+// value prints v as JSON.
+func (o *output) value(v any) error {
+	raw, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("encode the result: %w", err)
+	}
+	return o.rawJSON(raw)
 }

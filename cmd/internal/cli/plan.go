@@ -111,7 +111,7 @@ func (p *planner) look(ctx context.Context, from place) ([]*granaryv1.Document, 
 		}
 	}
 	var all []*granaryv1.Document
-	for batch := range slices.Chunk(sums, listMost) {
+	for batch := range slices.Chunk(sums, listPage) {
 		docs, err := p.list(ctx, from, batch)
 		if err != nil {
 			return nil, err
@@ -121,12 +121,9 @@ func (p *planner) look(ctx context.Context, from place) ([]*granaryv1.Document, 
 	return all, nil
 }
 
-// listMost is how many documents, or hashes, a list takes.
-const listMost = 1000
-
 func (p *planner) list(ctx context.Context, from place, sums []string) ([]*granaryv1.Document, error) {
 	all, err := listAll(ctx, p.session, p.session.docs.ListDocuments,
-		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: listMost, OriginPrefix: from.base, Sha256: sums})
+		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: listPage, OriginPrefix: from.base, Sha256: sums})
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -73,11 +72,7 @@ func (s *session) fillDraft(ctx context.Context, out *output, draft string, temp
 	}
 	failed := 0
 	for _, src := range set.list {
-		res, err := s.addToDraft(ctx, draft, &granaryv1.DocumentSpec{
-			KnowledgeBase: template.GetKnowledgeBase(), DocumentId: src.id, DisplayName: tail(src.name, maxDisplayName), Origin: src.from,
-			MediaType: template.GetMediaType(), Metadata: template.GetMetadata(), TypedMetadata: template.GetTypedMetadata(),
-			DocumentTime: template.GetDocumentTime(),
-			OnDuplicate:  template.GetOnDuplicate(), Expiration: template.GetExpiration(), Access: template.GetAccess(), RequestId: requestID()}, src)
+		res, err := s.addToDraft(ctx, draft, src.spec(template), src)
 		switch {
 		case err == nil && !tell:
 		case err == nil && out.json:
@@ -87,8 +82,8 @@ func (s *session) fillDraft(ctx context.Context, out *output, draft string, temp
 			if res.GetReplaced() {
 				verb = "replaced"
 			}
-			err = out.printf("%s  %s  %s\n", out.paint(cyan, fmt.Sprintf("%-11s", verb)), shortDraft(res.GetSource().GetName()), oneLine(src.name))
-		case ctx.Err() != nil || s.hopeless(err) || len(set.list) == 1 || noDraft(err):
+			out.printf("%s  %s  %s\n", out.paint(cyan, fmt.Sprintf("%-11s", verb)), lastSegment(res.GetSource().GetName()), oneLine(src.name))
+		case ctx.Err() != nil || s.hopeless(err) || len(set.list) == 1 || reasonOf(err) == kb.ReasonDraftNotFound:
 			return err
 		default:
 			failed++
@@ -103,12 +98,6 @@ func (s *session) fillDraft(ctx context.Context, out *output, draft string, temp
 		return &failure{message: fmt.Sprintf("%d of %d sources were not added", failed, len(set.list))}
 	}
 	return nil
-}
-
-// noDraft reports whether there is nothing that sources could be added to.
-func noDraft(err error) bool {
-	var rpc *connect.Error
-	return errors.As(err, &rpc) && detailsOf(rpc).reason == kb.ReasonDraftNotFound
 }
 
 // inlineMost is how many bytes travel with the request itself.
@@ -142,11 +131,7 @@ func (s *session) addToDraft(ctx context.Context, draft string, spec *granaryv1.
 			req.Source = &granaryv1.AddDraftSourceRequest_UploadToken{UploadToken: token}
 		}
 	}
-	err = s.retry(ctx, func(ctx context.Context) (err error) {
-		res, err = call(ctx, s, s.drafts.AddDraftSource, req)
-		return err
-	})
-	return res, err
+	return callWithRetry(ctx, s, s.drafts.AddDraftSource, req)
 }
 
 // read gives all bytes of a source.
@@ -167,17 +152,8 @@ func (src source) read() ([]byte, error) {
 func (s *session) preview(ctx context.Context, out *output, name string, c *granaryv1.ChunkingConfig) error {
 	req := &granaryv1.PreviewDraftRequest{Name: name, Chunking: c, PageSize: chunkPage}
 	for {
-		var page *granaryv1.PreviewDraftResponse
-		err := s.reading(ctx, func(ctx context.Context) (err error) {
-			page, err = call(ctx, s, s.drafts.PreviewDraft, req)
-			return err
-		})
-		if err == nil && out.json {
-			err = out.message(page)
-		} else if err == nil {
-			err = out.cutChunks(page)
-		}
-		if err != nil {
+		page, err := callUntilParsed(ctx, s, s.drafts.PreviewDraft, req)
+		if err := out.show(page, err, func() { out.cutChunks(page) }); err != nil {
 			return err
 		}
 		if req.PageToken = page.GetNextPageToken(); req.PageToken != "" {
@@ -196,19 +172,18 @@ func (s *session) preview(ctx context.Context, out *output, name string, c *gran
 	}
 }
 
-// reading repeats a call for what the server is still reading.
-func (s *session) reading(ctx context.Context, try func(context.Context) error) error {
+// callUntilParsed repeats a call while the server is still parsing the draft's sources.
+func callUntilParsed[Req, Res any](ctx context.Context, s *session, rpc func(context.Context, Req) (Res, error), req Req) (Res, error) {
 	for {
-		err := s.retry(ctx, try)
-		var rpc *connect.Error
-		if !errors.As(err, &rpc) || detailsOf(rpc).reason != kb.ReasonDraftReading || ctx.Err() != nil {
-			return err
+		res, err := callWithRetry(ctx, s, rpc, req)
+		if reasonOf(err) != kb.ReasonDraftReading || ctx.Err() != nil {
+			return res, err
 		}
 	}
 }
 
 // cutChunks prints chunks whole, each below a line that says where it is from.
-func (o *output) cutChunks(page *granaryv1.PreviewDraftResponse) error {
+func (o *output) cutChunks(page *granaryv1.PreviewDraftResponse) {
 	for i, c := range page.GetChunks() {
 		parts := []string{fmt.Sprintf("chunk %d", c.GetOrdinal()+1)}
 		if c.GetPage() > 0 {
@@ -220,21 +195,14 @@ func (o *output) cutChunks(page *granaryv1.PreviewDraftResponse) error {
 		if len(c.GetHeadings()) > 0 {
 			parts = append(parts, oneLine(strings.Join(c.GetHeadings(), " > ")))
 		}
-		if err := o.printf("%s\n%s\n\n", o.paint(cyan, "--- "+strings.Join(parts, " · ")), strings.TrimRight(sanitize(c.GetText()), "\n")); err != nil {
-			return err
-		}
+		o.printf("%s\n%s\n\n", o.paint(cyan, "--- "+strings.Join(parts, " · ")), strings.TrimRight(sanitize(c.GetText()), "\n"))
 	}
-	return nil
 }
 
 // estimate waits until all sources are read, and prints what they come to.
 func (s *session) estimate(ctx context.Context, out *output, draft string, c *granaryv1.ChunkingConfig) error {
 	for {
-		var e *granaryv1.EstimateDraftResponse
-		err := s.reading(ctx, func(ctx context.Context) (err error) {
-			e, err = call(ctx, s, s.drafts.EstimateDraft, &granaryv1.EstimateDraftRequest{Name: draft, Chunking: c})
-			return err
-		})
+		e, err := callUntilParsed(ctx, s, s.drafts.EstimateDraft, &granaryv1.EstimateDraftRequest{Name: draft, Chunking: c})
 		if err != nil {
 			return err
 		}
@@ -245,16 +213,14 @@ func (s *session) estimate(ctx context.Context, out *output, draft string, c *gr
 			}
 			continue
 		}
-		return out.show(e, nil, func() error {
-			if err := out.draftSources(e.GetSources(), true); err != nil {
-				return err
-			}
-			return out.estimate(e)
+		return out.show(e, nil, func() {
+			out.draftSources(e.GetSources(), true)
+			out.estimate(e)
 		})
 	}
 }
 
-func (o *output) estimate(e *granaryv1.EstimateDraftResponse) error {
+func (o *output) estimate(e *granaryv1.EstimateDraftResponse) {
 	took := "not known yet"
 	if e.GetProcessingTime() != nil {
 		d := e.GetProcessingTime().AsDuration()
@@ -270,7 +236,7 @@ func (o *output) estimate(e *granaryv1.EstimateDraftResponse) error {
 	if e.GetFailedCount() > 0 {
 		documents += fmt.Sprintf(", %d unreadable", e.GetFailedCount())
 	}
-	return o.pairs(map[string]style{"can be added": stateStyle(map[bool]granaryv1.DocumentState{
+	o.pairs(map[string]style{"can be added": stateStyle(map[bool]granaryv1.DocumentState{
 		true: granaryv1.DocumentState_DOCUMENT_STATE_FAILED, false: granaryv1.DocumentState_DOCUMENT_STATE_READY}[e.GetRefused()])}, [][2]string{
 		{"documents", documents},
 		{"chunks", fmt.Sprint(e.GetChunkCount())},

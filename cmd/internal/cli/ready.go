@@ -30,11 +30,7 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 		Args: cobra.NoArgs,
 	})
 	wait := cmd.Flags().Bool("wait", false, "wait until the server is ready")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.local(func(ctx context.Context, out *output, _ []string) error {
 		server, err := a.server()
 		if err != nil {
 			return err
@@ -44,7 +40,7 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 			return err
 		}
 		defer s.transport.close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), s.timeout)
+		ctx, cancel := context.WithTimeout(ctx, s.timeout)
 		defer cancel()
 		answer, err := s.ready(ctx, addressOf(server))
 		for err != nil && *wait && a.env.Sleep(ctx, readyEvery) == nil {
@@ -59,8 +55,9 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 		if out.json {
 			return out.rawJSON(answer)
 		}
-		return out.printf("%s is ready\n", s.server)
-	}
+		out.printf("%s is ready\n", s.server)
+		return nil
+	})
 	return cmd
 }
 

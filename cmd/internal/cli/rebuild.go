@@ -58,7 +58,7 @@ the current index until the new one is complete, then switch atomically.`,
 		if err == nil && *wait {
 			k, err = s.awaitRebuild(ctx, out, k)
 		}
-		return out.show(&granaryv1.GetKnowledgeBaseResponse{KnowledgeBase: k}, err, func() error { return out.generations(k) })
+		return out.show(&granaryv1.GetKnowledgeBaseResponse{KnowledgeBase: k}, err, func() { out.generations(k) })
 	})
 	return cmd
 }
@@ -73,7 +73,7 @@ that "granary kb rollback" replaced.`,
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.kbs.PromoteRebuild, &granaryv1.PromoteRebuildRequest{Name: kbName(args[0]), RequestId: requestID()})
-			return out.show(res, err, func() error { return out.generations(res.GetKnowledgeBase()) })
+			return out.show(res, err, func() { out.generations(res.GetKnowledgeBase()) })
 		}),
 	}
 }
@@ -89,7 +89,7 @@ index is kept up to date: "granary kb promote" switches to it again, and "granar
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.kbs.RollBackKnowledgeBase, &granaryv1.RollBackKnowledgeBaseRequest{Name: kbName(args[0]), RequestId: requestID()})
-			return out.show(res, err, func() error { return out.generations(res.GetKnowledgeBase()) })
+			return out.show(res, err, func() { out.generations(res.GetKnowledgeBase()) })
 		}),
 	}
 }
@@ -151,10 +151,10 @@ func howFar(g *granaryv1.Generation) string {
 }
 
 // generations lists those of a knowledge base.
-func (o *output) generations(k *granaryv1.KnowledgeBase) error {
+func (o *output) generations(k *granaryv1.KnowledgeBase) {
 	var rows [][]cell
 	for _, g := range k.GetGenerations() {
-		state, until := shortEnum(g.GetState().Descriptor(), g.GetState().Number()), "-"
+		state, until := enumText(g.GetState()), "-"
 		documents := howFar(g)
 		if g.GetState() == granaryv1.GenerationState_GENERATION_STATE_FORMER {
 			documents, until = "-", stamp(g.GetExpireTime())
@@ -165,9 +165,7 @@ func (o *output) generations(k *granaryv1.KnowledgeBase) error {
 		}
 		rows = append(rows, cells(fmt.Sprint(g.GetNumber()), state, model, documents, until))
 	}
-	if err := o.table([]string{"GENERATION", "STATE", "MODEL", "DOCUMENTS", "EXPIRES"}, rows); err != nil {
-		return err
-	}
+	o.table([]string{"GENERATION", "STATE", "MODEL", "DOCUMENTS", "EXPIRES"}, rows)
 	for _, g := range k.GetGenerations() {
 		for _, kept := range g.GetKept() {
 			o.notef("not rechunked  %s  %s: %s", oneLine(kept.GetDocument()), kept.GetReason(), kept.GetMessage())
@@ -176,7 +174,6 @@ func (o *output) generations(k *granaryv1.KnowledgeBase) error {
 			o.notef("and %s more", plural(more, "document"))
 		}
 	}
-	return nil
 }
 
 // beside says what is being built or kept beside what searches see; "" for nothing.

@@ -43,18 +43,14 @@ func (a *app) receiptList() *cobra.Command {
 				req.KnowledgeBase = kbName(args[0])
 			}
 			all, err := listAll(ctx, s, s.erasure.ListErasureReceipts, req)
-			return out.show(all, err, func() error {
-				if len(all.GetReceipts()) == 0 {
-					out.notef("no erasure receipts")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, r := range all.GetReceipts() {
 					c := r.GetCounts()
 					rows = append(rows, cells(strings.TrimPrefix(r.GetName(), kb.ReceiptPrefix), stamp(r.GetCompleteTime()), r.GetTarget(),
 						r.GetRequestedBy(), r.GetReason(), fmt.Sprint(c.GetDocuments()), fmt.Sprint(c.GetChunks()), fmt.Sprint(c.GetVectors()), fmt.Sprint(c.GetBlobs())))
 				}
-				return out.table([]string{"RECEIPT", "ERASED", "TARGET", "BY", "REASON", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES"}, rows)
+				out.list("no erasure receipts", []string{"RECEIPT", "ERASED", "TARGET", "BY", "REASON", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES"}, rows)
 			})
 		}),
 	}
@@ -70,7 +66,7 @@ func (a *app) receiptGet() *cobra.Command {
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.erasure.GetErasureReceipt, &granaryv1.GetErasureReceiptRequest{
 				Name: kb.ReceiptPrefix + strings.TrimPrefix(args[0], kb.ReceiptPrefix)})
-			return out.show(res, err, func() error { return out.printf("%s\n", res.GetReceipt().GetEnvelope()) })
+			return out.show(res, err, func() { out.printf("%s\n", res.GetReceipt().GetEnvelope()) })
 		}),
 	}
 }
@@ -85,7 +81,7 @@ offline.`,
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.erasure.GetReceiptKey, &granaryv1.GetReceiptKeyRequest{})
-			return out.show(res, err, func() error { return out.printf("%s", res.GetPublicKey()) })
+			return out.show(res, err, func() { out.printf("%s", res.GetPublicKey()) })
 		}),
 	}
 }
@@ -99,11 +95,7 @@ func (a *app) receiptVerify() *cobra.Command {
 		Args:    exactArgs("FILE"),
 	}
 	keyFile := cmd.Flags().String("public-key", "", "PEM file with the server's public key (required)")
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		out, err := a.output()
-		if err != nil {
-			return err
-		}
+	cmd.RunE = a.local(func(_ context.Context, out *output, args []string) error {
 		if *keyFile == "" {
 			return usagef("--public-key is required; get the key with: granary receipt key")
 		}
@@ -119,8 +111,9 @@ func (a *app) receiptVerify() *cobra.Command {
 		if err != nil {
 			return &failure{message: "the receipt is not valid: " + err.Error(), cause: err}
 		}
-		return out.receipt(r)
-	}
+		out.receipt(r)
+		return nil
+	})
 	return cmd
 }
 
@@ -160,12 +153,8 @@ func readPublicKey(path string) (ed25519.PublicKey, error) {
 }
 
 // receipt prints what a receipt says.
-func (o *output) receipt(r kb.Receipt) error {
-	key := "no"
-	if r.KeyDestroyed {
-		key = "yes"
-	}
-	return o.pairs(nil, [][2]string{
+func (o *output) receipt(r kb.Receipt) {
+	o.pairs(nil, [][2]string{
 		{"signature", "valid"},
 		{"receipt", r.Name},
 		{"erased", r.Target},
@@ -181,7 +170,7 @@ func (o *output) receipt(r kb.Receipt) error {
 		{"sources", fmt.Sprint(r.Counts.Blobs)},
 		{"journal entries", fmt.Sprint(r.Counts.Events)},
 		{"cached chunks", fmt.Sprint(r.Counts.CachedChunks)},
-		{"key destroyed", key},
+		{"key destroyed", yesNo(r.KeyDestroyed)},
 		{"node", r.Node},
 	})
 }

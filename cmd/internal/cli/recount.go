@@ -9,13 +9,13 @@ import (
 // recount shows counters beside a recount of what they count.
 func recount(ctx context.Context, s *session, out *output) error {
 	res, err := call(ctx, s, s.tenants.RecountUsage, &granaryv1.RecountUsageRequest{})
-	return out.show(res, err, func() error { return out.table(recountColumns, recountRows(out, res.GetRecounts())) })
+	return out.show(res, err, func() { out.table(recountColumns, recountRows(out, res.GetRecounts())) })
 }
 
 // recountTenant shows an operator those of one tenant.
 func recountTenant(ctx context.Context, s *session, out *output, tenant string) error {
 	res, err := call(ctx, s, s.admin.RecountTenantUsage, &granaryv1.RecountTenantUsageRequest{Name: tenant})
-	return out.show(res, err, func() error { return out.table(recountColumns, recountRows(out, res.GetRecounts())) })
+	return out.show(res, err, func() { out.table(recountColumns, recountRows(out, res.GetRecounts())) })
 }
 
 // recountAll recounts one tenant after the other. A tenant in which all is well is one
@@ -28,11 +28,10 @@ func recountAll(ctx context.Context, s *session, out *output) error {
 		}
 		for _, t := range page.GetTenants() {
 			res, err := call(ctx, s, s.admin.RecountTenantUsage, &granaryv1.RecountTenantUsageRequest{Name: t.GetName()})
-			if err := out.show(res, err, func() error {
+			if err := out.show(res, err, func() {
 				for _, row := range recountRows(out, telling(res.GetRecounts())) {
 					rows = append(rows, append(cells(shortTenant(t.GetName())), row...))
 				}
-				return nil
 			}); err != nil {
 				return err
 			}
@@ -41,7 +40,8 @@ func recountAll(ctx context.Context, s *session, out *output) error {
 	if out.json {
 		return nil
 	}
-	return out.table(append([]string{"TENANT"}, recountColumns...), rows)
+	out.table(append([]string{"TENANT"}, recountColumns...), rows)
+	return nil
 }
 
 // telling leaves the first line, which is the tenant's storage, and those that say something.
@@ -64,14 +64,10 @@ func recountRows(out *output, all []*granaryv1.Recount) [][]cell {
 		if r.GetDrift() != 0 {
 			drift.style = red
 		}
-		note := r.GetNote()
-		if note == "" {
-			note = "-"
-		}
 		row := cells(metricText(&granaryv1.Quota{Metric: r.GetMetric(), KnowledgeBase: r.GetKnowledgeBase()}),
 			out.number(r.GetCounter()), out.number(r.GetRecount()))
 		row = append(row, drift)
-		rows = append(rows, append(row, cells(oneLine(note))...))
+		rows = append(rows, append(row, cells(dash(r.GetNote()))...))
 	}
 	return rows
 }

@@ -95,11 +95,7 @@ func (k *keepFlags) basis() (granaryv1.RetentionBasis, error) {
 	if k.from == "" {
 		return granaryv1.RetentionBasis_RETENTION_BASIS_UNSPECIFIED, nil
 	}
-	from, err := parseEnum(granaryv1.RetentionBasis(0).Descriptor(), k.from)
-	if err != nil {
-		return 0, usagef("--keep-from: %s", err)
-	}
-	return granaryv1.RetentionBasis(from), nil
+	return parseEnumFlag[granaryv1.RetentionBasis]("--keep-from", k.from)
 }
 
 // retentionText prints a retention in a line.
@@ -133,4 +129,16 @@ func (o *addOptions) expire(spec *granaryv1.DocumentSpec) error {
 		spec.Expiration = &granaryv1.DocumentSpec_ExpireTime{ExpireTime: at}
 	}
 	return nil
+}
+
+// parseAgeOrZero parses the duration of a flag that also accepts 0.
+func parseAgeOrZero(flag, text string) (time.Duration, error) {
+	if text == "0" {
+		return 0, nil
+	}
+	age, err := parseAge(text)
+	if err != nil {
+		return 0, usagef("%s: %s", flag, err)
+	}
+	return age, nil
 }

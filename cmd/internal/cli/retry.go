@@ -67,17 +67,13 @@ func (s *session) pauseAfter(err error, n int) (time.Duration, bool) {
 // hopeless reports whether err will meet every other change to the same
 // knowledge base too.
 func (s *session) hopeless(err error) bool {
-	var rpc *connect.Error
-	if !errors.As(err, &rpc) {
-		return false
-	}
-	switch rpc.Code() {
+	switch connect.CodeOf(err) {
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied:
 		return true
 	case connect.CodeNotFound:
-		return detailsOf(rpc).reason == kb.ReasonKnowledgeBaseNotFound
+		return reasonOf(err) == kb.ReasonKnowledgeBaseNotFound
 	case connect.CodeResourceExhausted:
-		reason := detailsOf(rpc).reason
+		reason := reasonOf(err)
 		return reason == kb.ReasonCallLimit || reason == kb.ReasonStoreFull
 	}
 	return isDialError(err)
@@ -87,4 +83,13 @@ func (s *session) hopeless(err error) bool {
 func backoff(n int) time.Duration {
 	pause := min(longestPause, firstPause<<min(n, 10))
 	return pause/2 + rand.N(pause/2+1)
+}
+
+// callWithRetry makes a unary call, and repeats it after transient failures. A write must carry a request id.
+func callWithRetry[Req, Res any](ctx context.Context, s *session, rpc func(context.Context, Req) (Res, error), req Req) (res Res, err error) {
+	err = s.retry(ctx, func(ctx context.Context) (err error) {
+		res, err = call(ctx, s, rpc, req)
+		return err
+	})
+	return res, err
 }

@@ -42,8 +42,8 @@ func (a *app) roleGrant() *cobra.Command {
 		res, err := call(ctx, s, s.access.SetRoleBinding, &granaryv1.SetRoleBindingRequest{
 			Binding: &granaryv1.RoleBinding{Subject: args[0], Grant: grant},
 		})
-		return out.show(res, err, func() error {
-			return out.printf("%s is %s\n", oneLine(args[0]), grantTexts([]*granaryv1.AccessGrant{grant}))
+		return out.show(res, err, func() {
+			out.printf("%s is %s\n", oneLine(args[0]), grantTexts([]*granaryv1.AccessGrant{grant}))
 		})
 	})
 	return cmd
@@ -66,7 +66,7 @@ func (a *app) roleRevoke() *cobra.Command {
 		res, err := call(ctx, s, s.access.RemoveRoleBinding, &granaryv1.RemoveRoleBindingRequest{
 			Subject: args[0], Workspace: place.GetWorkspace(), KnowledgeBase: place.GetKnowledgeBase(),
 		})
-		return out.show(res, err, func() error { return out.printf("%s has no role binding in %s\n", oneLine(args[0]), placeText(place)) })
+		return out.show(res, err, func() { out.printf("%s has no role binding in %s\n", oneLine(args[0]), placeText(place)) })
 	})
 	return cmd
 }
@@ -79,11 +79,7 @@ func (a *app) roleList() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := listAll(ctx, s, s.access.ListRoleBindings, &granaryv1.ListRoleBindingsRequest{Subject: strings.Join(args, ""), PageSize: listPage})
-			return out.show(all, err, func() error {
-				if len(all.GetBindings()) == 0 {
-					out.notef("no role bindings; roles in tokens still apply")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, b := range all.GetBindings() {
 					g := b.GetGrant()
@@ -93,7 +89,7 @@ func (a *app) roleList() *cobra.Command {
 					}
 					rows = append(rows, cells(b.GetSubject(), role, dash(g.GetWorkspace()), dash(g.GetKnowledgeBase())))
 				}
-				return out.table([]string{"SUBJECT", "ROLE", "WORKSPACE", "KNOWLEDGE BASE"}, rows)
+				out.list("no role bindings; roles in tokens still apply", []string{"SUBJECT", "ROLE", "WORKSPACE", "KNOWLEDGE BASE"}, rows)
 			})
 		}),
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -43,7 +44,7 @@ func (a *app) ruleSet() *cobra.Command {
 		}
 		rule.Id = args[1]
 		res, err := call(ctx, s, s.rules.SetAccessRule, &granaryv1.SetAccessRuleRequest{KnowledgeBase: kbName(args[0]), Rule: rule, RequestId: requestID()})
-		return out.show(res, err, func() error { return out.pairs(nil, rulePairs(res.GetRule())) })
+		return out.show(res, err, func() { out.pairs(nil, rulePairs(res.GetRule())) })
 	})
 	return cmd
 }
@@ -56,7 +57,7 @@ func (a *app) ruleGet() *cobra.Command {
 		Args:    exactArgs("KB", "RULE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.rules.GetAccessRule, &granaryv1.GetAccessRuleRequest{KnowledgeBase: kbName(args[0]), Id: args[1]})
-			return out.show(res, err, func() error { return out.pairs(nil, rulePairs(res.GetRule())) })
+			return out.show(res, err, func() { out.pairs(nil, rulePairs(res.GetRule())) })
 		}),
 	}
 }
@@ -69,16 +70,12 @@ func (a *app) ruleList() *cobra.Command {
 		Args:    exactArgs("KB"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := listAll(ctx, s, s.rules.ListAccessRules, &granaryv1.ListAccessRulesRequest{KnowledgeBase: kbName(args[0]), PageSize: listPage})
-			return out.show(all, err, func() error {
-				if len(all.GetRules()) == 0 {
-					out.notef("no named rules; create one with: granary rule set")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, r := range all.GetRules() {
 					rows = append(rows, cells(r.GetId(), fmt.Sprint(r.GetDocumentCount()), allowText(r.GetAllow()), dash(strings.Join(r.GetDeny(), ", "))))
 				}
-				return out.table([]string{"ID", "DOCUMENTS", "ALLOW", "DENY"}, rows)
+				out.list("no named rules; create one with: granary rule set", []string{"ID", "DOCUMENTS", "ALLOW", "DENY"}, rows)
 			})
 		}),
 	}
@@ -92,7 +89,7 @@ func (a *app) ruleDelete() *cobra.Command {
 		Args:    exactArgs("KB", "RULE"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.rules.DeleteAccessRule, &granaryv1.DeleteAccessRuleRequest{KnowledgeBase: kbName(args[0]), Id: args[1]})
-			return out.show(res, err, func() error { return out.printf("deleted rule %s\n", oneLine(args[1])) })
+			return out.show(res, err, func() { out.printf("deleted rule %s\n", oneLine(args[1])) })
 		}),
 	}
 }
@@ -101,7 +98,7 @@ func (a *app) ruleDelete() *cobra.Command {
 func allowText(lists []*granaryv1.AllowList) string {
 	texts := make([]string, len(lists))
 	for i, l := range lists {
-		if texts[i] = firstOf(strings.Join(l.GetPrincipals(), " or "), "nobody"); len(lists) > 1 && len(l.GetPrincipals()) > 1 {
+		if texts[i] = cmp.Or(strings.Join(l.GetPrincipals(), " or "), "nobody"); len(lists) > 1 && len(l.GetPrincipals()) > 1 {
 			texts[i] = "(" + texts[i] + ")"
 		}
 	}
@@ -161,9 +158,9 @@ user also needs a role in the knowledge base, which this command does not check.
 		res, err := named(ctx, s, args[0], args[1], func(name string) (*granaryv1.ExplainAccessResponse, error) {
 			return call(ctx, s, s.rules.ExplainAccess, &granaryv1.ExplainAccessRequest{Document: name, AsUser: user()})
 		})
-		return out.show(res, err, func() error {
-			visible := map[bool]string{true: "yes", false: "no"}[res.GetVisible()]
-			return out.pairs(nil, append([][2]string{{"visible", visible}, {"reason", res.GetExplanation()},
+		return out.show(res, err, func() {
+			visible := yesNo(res.GetVisible())
+			out.pairs(nil, append([][2]string{{"visible", visible}, {"reason", res.GetExplanation()},
 				{"principals", strings.Join(res.GetPrincipals(), ", ")}}, rulePairs(res.GetRule())...))
 		})
 	})

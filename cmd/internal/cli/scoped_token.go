@@ -51,7 +51,7 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 			scope.Filter = (*filters)[0]
 		}
 		res, err := call(ctx, s, s.access.CreateScopedToken, &granaryv1.CreateScopedTokenRequest{Scope: scope, Ttl: durationpb.New(*ttl)})
-		return out.show(res, err, func() error { return out.printf("%s\n", res.GetToken()) })
+		return out.show(res, err, func() { out.printf("%s\n", res.GetToken()) })
 	})
 	return cmd
 }

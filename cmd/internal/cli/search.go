@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,7 +45,7 @@ processed, go to standard error.`,
 	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "number of adjacent chunks to show before and after each hit")
 	cmd.Flags().Int32Var(&req.PageSize, "page-size", 0, "return this many hits and a token for the next page, up to 500 hits in all")
 	cmd.Flags().StringVar(&req.PageToken, "page-token", "", "continue after the page that printed this `token`; requires --page-size")
-	user := addEndUser(cmd.Flags(), "as-", "whose document permissions apply; requires the permission to see all documents")
+	user := addEndUser(cmd.Flags(), "as-", asUserUsage)
 	set := addSettings(cmd, "retrieval.")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) (err error) {
 		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
@@ -53,13 +54,13 @@ processed, go to standard error.`,
 		req.Query = strings.Join(args[1:], " ")
 		req.Retrieval, req.AsUser = set.config.GetRetrieval(), user()
 		res, err := s.searchAsAsked(ctx, req)
-		return out.show(res, err, func() error { return out.answer(res) })
+		return out.show(res, err, func() { out.answer(res) })
 	})
 	return cmd
 }
 
 // answer prints the hits, as blocks on a terminal and as rows in a pipe.
-func (o *output) answer(res *granaryv1.SearchResponse) error {
+func (o *output) answer(res *granaryv1.SearchResponse) {
 	if res.GetFallbackUsed() != "" {
 		o.notef("note: used the fallback %s: %s", oneLine(res.GetFallbackUsed()), oneLine(res.GetMessage()))
 	} else if res.GetMessage() != "" {
@@ -80,19 +81,17 @@ func (o *output) answer(res *granaryv1.SearchResponse) error {
 	}
 	nameKnowledgeBases(res)
 	explain := res.GetExplain() != nil
-	var err error
 	switch {
 	case len(res.GetHits()) == 0:
 		o.notef("no hits")
 	case o.tty:
-		err = o.hitBlocks(res.GetHits(), explain)
+		o.hitBlocks(res.GetHits(), explain)
 	default:
-		err = o.hitRows(res.GetHits(), explain)
+		o.hitRows(res.GetHits(), explain)
 	}
-	if err != nil || !explain {
-		return err
+	if explain {
+		o.explanation(res)
 	}
-	return o.explanation(res)
 }
 
 func (o *output) noteCorrections(res *granaryv1.SearchResponse) {
@@ -105,33 +104,22 @@ func (o *output) noteCorrections(res *granaryv1.SearchResponse) {
 	}
 }
 
-func (o *output) hitBlocks(hits []*granaryv1.Hit, explain bool) error {
+func (o *output) hitBlocks(hits []*granaryv1.Hit, explain bool) {
 	for i, h := range hits {
-		if err := o.printf("%s  %s  %s  %s\n", o.paint(bold, fmt.Sprint(i+1)), o.paint(green, scoreText(h.GetScore())),
-			o.paint(bold, hitName(h)), o.paint(dim, fmt.Sprintf("v%d", h.GetVersion()))); err != nil {
-			return err
-		}
-		if err := o.printf("   %s\n", o.paint(dim, strings.Join(hitPlace(h), " · "))); err != nil {
-			return err
-		}
+		o.printf("%s  %s  %s  %s\n", o.paint(bold, fmt.Sprint(i+1)), o.paint(green, scoreText(h.GetScore())),
+			o.paint(bold, hitName(h)), o.paint(dim, fmt.Sprintf("v%d", h.GetVersion())))
+		o.printf("   %s\n", o.paint(dim, strings.Join(hitPlace(h), " · ")))
 		if link := oneLine(h.GetSourceUrl()); link != "" && link != hitName(h) {
-			if err := o.printf("   %s\n", o.paint(dim, link)); err != nil {
-				return err
-			}
+			o.printf("   %s\n", o.paint(dim, link))
 		}
 		if explain {
-			if err := o.printf("   %s\n", o.paint(dim, partsText(h.GetParts()))); err != nil {
-				return err
-			}
+			o.printf("   %s\n", o.paint(dim, partsText(h.GetParts())))
 		}
-		if err := o.printf("%s   %s\n%s\n", o.around(h.GetBefore()), o.snippet(h), o.around(h.GetAfter())); err != nil {
-			return err
-		}
+		o.printf("%s   %s\n%s\n", o.around(h.GetBefore()), o.snippet(h), o.around(h.GetAfter()))
 	}
-	return nil
 }
 
-func (o *output) hitRows(hits []*granaryv1.Hit, explain bool) error {
+func (o *output) hitRows(hits []*granaryv1.Hit, explain bool) {
 	header := []string{"RANK", "SCORE", "DOCUMENT", "VERSION", "HEADING", "PAGE", "BYTES"}
 	if explain {
 		header = append(header, "PARTS")
@@ -144,7 +132,7 @@ func (o *output) hitRows(hits []*granaryv1.Hit, explain bool) error {
 	var rows [][]cell
 	for i, h := range hits {
 		row := cells(fmt.Sprint(i+1), scoreText(h.GetScore()), hitName(h), fmt.Sprint(h.GetVersion()),
-			orHyphen(strings.Join(h.GetHeadings(), " > ")), pageText(h.GetPage()), fmt.Sprintf("%d-%d", h.GetStart(), h.GetEnd()))
+			dash(strings.Join(h.GetHeadings(), " > ")), dashZero(h.GetPage()), fmt.Sprintf("%d-%d", h.GetStart(), h.GetEnd()))
 		if explain {
 			row = append(row, cell{text: partsText(h.GetParts())})
 		}
@@ -153,7 +141,7 @@ func (o *output) hitRows(hits []*granaryv1.Hit, explain bool) error {
 		}
 		rows = append(rows, append(row, cell{text: h.GetText()}))
 	}
-	return o.table(header, rows)
+	o.table(header, rows)
 }
 
 // around is the neighbours of a hit, each in a line.
@@ -170,17 +158,12 @@ func chunkTexts(chunks []*granaryv1.Chunk) string {
 	for i, c := range chunks {
 		texts[i] = c.GetText()
 	}
-	return orHyphen(strings.Join(texts, "\n"))
+	return dash(strings.Join(texts, "\n"))
 }
 
 // hitName is what people call the document of a hit.
 func hitName(h *granaryv1.Hit) string {
-	for _, name := range []string{h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl()} {
-		if name != "" {
-			return oneLine(name)
-		}
-	}
-	return shortDoc(h.GetDocument())
+	return oneLine(cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl(), shortDoc(h.GetDocument())))
 }
 
 // hitPlace says where in its document a hit is.
@@ -200,20 +183,6 @@ func hitPlace(h *granaryv1.Hit) []string {
 
 func scoreText(score float64) string { return fmt.Sprintf("%.3f", score) }
 
-func pageText(page int32) string {
-	if page == 0 {
-		return "-"
-	}
-	return fmt.Sprint(page)
-}
-
-func orHyphen(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
-}
-
 func partsText(p *granaryv1.ScoreParts) string {
 	text := fmt.Sprintf("keyword=%.3f bm25=%.3f", p.GetKeyword(), p.GetBm25())
 	if p.GetHasVector() {
@@ -231,30 +200,27 @@ func partsText(p *granaryv1.ScoreParts) string {
 }
 
 // explanation prints how an answer was made.
-func (o *output) explanation(res *granaryv1.SearchResponse) error {
+func (o *output) explanation(res *granaryv1.SearchResponse) {
 	e := res.GetExplain()
-	if err := o.printf("\n"); err != nil {
-		return err
-	}
-	if err := o.pairs(nil, [][2]string{
+	o.printf("\n")
+	o.pairs(nil, [][2]string{
 		{"plan", e.GetPlan()},
-		{"method", orHyphen(e.GetWay())},
+		{"method", dash(e.GetWay())},
 		{"reason", e.GetReason()},
 		{"terms", strings.Join(e.GetTerms(), " ")},
-		{"language", orHyphen(e.GetLanguage())},
+		{"language", dash(e.GetLanguage())},
 		{"searched", fmt.Sprintf("%d of %d chunks in %d documents", e.GetEligibleChunks(), e.GetChunks(), e.GetDocuments())},
 		{"candidates", fmt.Sprint(e.GetCandidates())},
 		{"revision", fmt.Sprint(res.GetRevision())},
 		{"node", e.GetNode()},
-	}); err != nil || len(e.GetSteps()) == 0 {
-		return err
+	})
+	if len(e.GetSteps()) == 0 {
+		return
 	}
-	if err := o.printf("\n"); err != nil {
-		return err
-	}
+	o.printf("\n")
 	var rows [][]cell
 	for _, step := range e.GetSteps() {
 		rows = append(rows, cells(step.GetName(), step.GetTook().AsDuration().String(), step.GetDetail()))
 	}
-	return o.table([]string{"STEP", "TIME", "DETAIL"}, rows)
+	o.table([]string{"STEP", "TIME", "DETAIL"}, rows)
 }

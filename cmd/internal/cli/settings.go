@@ -251,3 +251,18 @@ func valueText(field protoreflect.FieldDescriptor, v protoreflect.Value) string 
 	}
 	return strings.ReplaceAll(strings.TrimSpace(v.String()), "\n", "; ") // synonym rules may span lines
 }
+
+// enumText returns the name of an enum value without its prefix.
+func enumText(e protoreflect.Enum) string { return shortEnum(e.Descriptor(), e.Number()) }
+
+// parseEnumFlag parses the value of a flag that names an enum value.
+func parseEnumFlag[E interface {
+	~int32
+	protoreflect.Enum
+}](flag, text string) (E, error) {
+	n, err := parseEnum(E(0).Descriptor(), text)
+	if err != nil {
+		return 0, usagef("%s: %s", flag, err)
+	}
+	return E(n), nil
+}

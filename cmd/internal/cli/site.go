@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -28,13 +29,10 @@ func (a *app) siteCommand() *cobra.Command {
 	return cmd
 }
 
-// shortSite is the id in the name of a site.
-func shortSite(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
-
 // siteName is the resource name of a site that is given by id, name or address.
 func (s *session) siteName(ctx context.Context, kb, site string) (string, error) {
 	if !strings.Contains(site, "://") {
-		return kbName(kb) + "/sites/" + shortSite(site), nil
+		return kbName(kb) + "/sites/" + lastSegment(site), nil
 	}
 	all, err := call(ctx, s, s.sites.ListSites, &granaryv1.ListSitesRequest{Parent: kbName(kb)})
 	if err != nil {
@@ -56,17 +54,13 @@ func (a *app) siteList() *cobra.Command {
 		Args:    exactArgs("KB"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			all, err := call(ctx, s, s.sites.ListSites, &granaryv1.ListSitesRequest{Parent: kbName(args[0])})
-			return out.show(all, err, func() error {
-				if len(all.GetSites()) == 0 {
-					out.notef("no websites; add one with: granary sync %s https://…", shortKB(args[0]))
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, site := range all.GetSites() {
-					rows = append(rows, cells(shortSite(site.GetName()), strconv.FormatInt(documents(site), 10), schedule(site),
-						dash(stamp(site.GetLastRun().GetBeginTime())), outcome(site.GetLastRun()), site.GetAddress()))
+					rows = append(rows, cells(lastSegment(site.GetName()), strconv.FormatInt(documents(site), 10), schedule(site),
+						dash(stamp(site.GetLastRun().GetBeginTime())), runOutcome(site.GetLastRun(), "page"), site.GetAddress()))
 				}
-				return out.table([]string{"SITE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "URL"}, rows)
+				out.list(fmt.Sprintf("no websites; add one with: granary sync %s https://…", shortKB(args[0])), []string{"SITE", "DOCUMENTS", "INTERVAL", "LAST RUN", "OUTCOME", "URL"}, rows)
 			})
 		}),
 	}
@@ -98,23 +92,21 @@ func schedule(site syncedSource) string {
 	return ageText(site.GetInterval().AsDuration())
 }
 
-// outcome is how a run went, in a word.
-func outcome(run *granaryv1.SiteRun) string {
-	if run == nil {
-		return "-"
-	}
-	return runOutcome(run, "page")
-}
-
 // syncRun is a run of a site or a connector.
 type syncRun interface {
+	proto.Message
+	GetNumber() int64
+	GetNotes() []string
 	GetEndTime() *timestamppb.Timestamp
 	GetError() *granaryv1.DocumentError
 	GetFailedCount() int32
 }
 
+// runOutcome summarizes a run, which may be a nil message.
 func runOutcome(run syncRun, noun string) string {
 	switch {
+	case !run.ProtoReflect().IsValid():
+		return "-"
 	case run.GetEndTime() == nil:
 		return "running"
 	case run.GetError() != nil:
@@ -137,56 +129,43 @@ func (a *app) siteShow() *cobra.Command {
 				return err
 			}
 			res, err := call(ctx, s, s.sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
-			return out.show(res, err, func() error { return out.site(res.GetSite()) })
+			return out.show(res, err, func() { out.site(res.GetSite()) })
 		}),
 	}
 }
 
-func (o *output) site(site *granaryv1.Site) error {
+func (o *output) site(site *granaryv1.Site) {
 	most := "10000"
 	if site.GetMaxPages() > 0 {
 		most = strconv.Itoa(int(site.GetMaxPages()))
 	}
 	rows := [][]cell{
-		cells("site", shortSite(site.GetName())), cells("URL", site.GetAddress()),
+		cells("site", lastSegment(site.GetName())), cells("URL", site.GetAddress()),
 		cells("documents", strconv.FormatInt(documents(site), 10)), cells("max pages", most),
 		cells("interval", schedule(site)), cells("next run", dash(stamp(site.GetNextRunTime()))),
 	}
-	if err := o.table(nil, rows); err != nil || site.GetLastRun() == nil {
-		return err
+	o.table(nil, rows)
+	if site.GetLastRun() == nil {
+		return
 	}
-	return o.siteRun(site.GetLastRun())
+	o.siteRun(site.GetLastRun())
 }
 
 // siteRun shows a run with all that it says.
-func (o *output) siteRun(run *granaryv1.SiteRun) error {
-	if err := o.siteRuns(run); err != nil {
-		return err
-	}
-	for _, note := range run.GetNotes() {
-		o.notef("%s", note)
-	}
-	for _, f := range run.GetFailures() {
-		o.notef("failed  %s  %s: %s", oneLine(f.GetAddress()), f.GetReason(), f.GetMessage())
-	}
-	if more := int(run.GetFailedCount()) - len(run.GetFailures()); more > 0 {
-		o.notef("and %s more", plural(more, "page"))
-	}
-	if e := run.GetError(); e != nil {
-		o.notef("%s: %s", e.GetReason(), e.GetMessage())
-	}
-	return nil
+func (o *output) siteRun(run *granaryv1.SiteRun) {
+	o.siteRuns(run)
+	noteRun(o, run, "page", run.GetFailures(), (*granaryv1.SitePageFailure).GetAddress)
 }
 
-func (o *output) siteRuns(runs ...*granaryv1.SiteRun) error {
+func (o *output) siteRuns(runs ...*granaryv1.SiteRun) {
 	count := func(n int32) string { return strconv.Itoa(int(n)) }
 	var rows [][]cell
 	for _, r := range runs {
 		rows = append(rows, cells(strconv.FormatInt(r.GetNumber(), 10), stamp(r.GetBeginTime()), dash(stamp(r.GetEndTime())),
 			count(r.GetNewCount()), count(r.GetChangedCount()), count(r.GetUnchangedCount()), count(r.GetMovedCount()), count(r.GetGoneCount()), count(r.GetFailedCount()),
-			count(r.GetForbiddenCount()), outcome(r)))
+			count(r.GetForbiddenCount()), runOutcome(r, "page")))
 	}
-	return o.table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "GONE", "FAILED", "FORBIDDEN", "OUTCOME"}, rows)
+	o.table([]string{"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "GONE", "FAILED", "FORBIDDEN", "OUTCOME"}, rows)
 }
 
 func (a *app) siteRuns() *cobra.Command {
@@ -201,7 +180,7 @@ func (a *app) siteRuns() *cobra.Command {
 				return err
 			}
 			res, err := call(ctx, s, s.sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
-			return out.show(res, err, func() error { return out.siteRuns(res.GetRuns()...) })
+			return out.show(res, err, func() { out.siteRuns(res.GetRuns()...) })
 		}),
 	}
 }
@@ -264,7 +243,7 @@ func (a *app) siteUpdate() *cobra.Command {
 			return err
 		}
 		res, err := call(ctx, s, s.sites.UpdateSite, &granaryv1.UpdateSiteRequest{Site: site, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}, RequestId: requestID()})
-		return out.show(res, err, func() error { return out.site(res.GetSite()) })
+		return out.show(res, err, func() { out.site(res.GetSite()) })
 	})
 	return cmd
 }
@@ -284,7 +263,29 @@ func (a *app) siteDelete() *cobra.Command {
 			return err
 		}
 		res, err := call(ctx, s, s.sites.DeleteSite, &granaryv1.DeleteSiteRequest{Name: name, DeleteDocuments: *documents, RequestId: requestID()})
-		return out.show(res, err, func() error { return out.printf("deleted site %s\n", shortSite(name)) })
+		return out.show(res, err, func() { out.printf("deleted site %s\n", lastSegment(name)) })
 	})
 	return cmd
+}
+
+// runFailure is a page or an item that a run could not sync.
+type runFailure interface {
+	GetReason() string
+	GetMessage() string
+}
+
+// noteRun writes a run's notes and failures to standard error.
+func noteRun[F runFailure](o *output, run syncRun, item string, failures []F, nameOf func(F) string) {
+	for _, note := range run.GetNotes() {
+		o.notef("%s", oneLine(note))
+	}
+	for _, f := range failures {
+		o.notef("failed  %s  %s: %s", oneLine(nameOf(f)), f.GetReason(), oneLine(f.GetMessage()))
+	}
+	if more := int(run.GetFailedCount()) - len(failures); more > 0 {
+		o.notef("and %s more", plural(more, item))
+	}
+	if e := run.GetError(); e != nil {
+		o.notef("%s: %s", e.GetReason(), oneLine(e.GetMessage()))
+	}
 }

@@ -46,7 +46,7 @@ func (a *app) syncing(o *addOptions, f *siteFlags) func(*cobra.Command, []string
 		return a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			for _, address := range addresses {
 				site.Address = address
-				y := &siteSync{session: s, out: out, kb: kb, options: *o}
+				y := &siteSync{session: s, out: out, kb: kb, dryRun: o.dryRun, force: o.force, wait: o.wait}
 				if err := y.run(ctx, site, paths); err != nil {
 					return err
 				}
@@ -61,31 +61,28 @@ type siteSync struct {
 	session *session
 	out     *output
 	kb      string
-	options addOptions
+
+	dryRun, force, wait bool
 }
 
 func (y *siteSync) run(ctx context.Context, site *granaryv1.Site, paths []string) error {
-	if y.options.dryRun {
+	if y.dryRun {
 		return y.preview(ctx, site)
 	}
 	name, err := y.follow(ctx, site, paths)
 	if err != nil {
 		return err
 	}
-	var begun *granaryv1.RunSiteResponse
-	req := &granaryv1.RunSiteRequest{Name: name, Force: y.options.force, RequestId: requestID()}
-	if err := y.session.retry(ctx, func(ctx context.Context) (err error) {
-		begun, err = call(ctx, y.session, y.session.sites.RunSite, req)
-		return err
-	}); err != nil {
+	begun, err := callWithRetry(ctx, y.session, y.session.sites.RunSite, &granaryv1.RunSiteRequest{Name: name, Force: y.force, RequestId: requestID()})
+	if err != nil {
 		return err
 	}
-	if !y.options.wait {
-		return y.out.show(begun, nil, func() error {
-			return y.out.printf("started run %d of site %s; check progress with: granary site show %s %s\n", begun.GetRun().GetNumber(), shortSite(name), shortKB(y.kb), shortSite(name))
+	if !y.wait {
+		return y.out.show(begun, nil, func() {
+			y.out.printf("started run %d of site %s; check progress with: granary site show %s %s\n", begun.GetRun().GetNumber(), lastSegment(name), shortKB(y.kb), lastSegment(name))
 		})
 	}
-	return y.wait(ctx, name, begun.GetRun().GetNumber())
+	return y.await(ctx, name, begun.GetRun().GetNumber())
 }
 
 // follow makes the site, or changes it if it is there; paths are what the flags say.
@@ -110,15 +107,13 @@ func (y *siteSync) follow(ctx context.Context, site *granaryv1.Site, paths []str
 // preview says what a run would do.
 func (y *siteSync) preview(ctx context.Context, site *granaryv1.Site) error {
 	res, err := call(ctx, y.session, y.session.sites.PreviewSite, &granaryv1.PreviewSiteRequest{Parent: kbName(y.kb), Address: site.GetAddress(), MaxPages: site.GetMaxPages()})
-	return y.out.show(res, err, func() error {
+	return y.out.show(res, err, func() {
 		for _, kind := range []struct {
 			verb  string
 			pages []string
 		}{{"new", res.GetNewPages()}, {"gone", res.GetGonePages()}} {
 			for _, address := range kind.pages {
-				if err := y.out.printf("%-9s  %s\n", kind.verb, oneLine(address)); err != nil {
-					return err
-				}
+				y.out.printf("%-9s  %s\n", kind.verb, oneLine(address))
 			}
 		}
 		for _, note := range res.GetNotes() {
@@ -129,49 +124,33 @@ func (y *siteSync) preview(ctx context.Context, site *granaryv1.Site) error {
 		if res.GetNeedsForce() {
 			y.out.notef("this sync would delete most documents of the website, which requires --force")
 		}
-		return nil
 	})
 }
 
 // siteLook is the time between two looks at a run.
 const siteLook = 500 * time.Millisecond
 
-// wait follows a run to its end, and then its documents.
-func (y *siteSync) wait(ctx context.Context, name string, number int64) error {
+// await follows a run to its end, and then its documents.
+func (y *siteSync) await(ctx context.Context, name string, number int64) error {
 	run, err := y.ended(ctx, name, number)
 	if err != nil {
 		return err
 	}
-	if err := y.out.show(run, nil, func() error { return y.out.siteRun(run) }); err != nil {
+	if err := y.out.show(run, nil, func() { y.out.siteRun(run) }); err != nil {
 		return err
 	}
-	failed, err := y.session.awaitSourceDocuments(ctx, func(ctx context.Context) (map[string]int64, error) {
-		res, err := call(ctx, y.session, y.session.sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
-		return res.GetSite().GetDocumentCounts(), err
+	return awaitSourceDocuments(ctx, y.session, run, sourceLabels{y.kb, "site", lastSegment(name), "page"}, func() (syncedSource, error) {
+		res, err := callWithRetry(ctx, y.session, y.session.sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
+		return res.GetSite(), err
 	})
-	switch {
-	case err != nil:
-		return err
-	case run.GetError() != nil:
-		return &failure{message: fmt.Sprintf("run %d of site %s did not complete", number, shortSite(name))}
-	case run.GetFailedCount() > 0:
-		return &failure{message: plural(int(run.GetFailedCount()), "page") + " failed"}
-	case failed > 0:
-		return &failure{message: plural(int(failed), "document") + " of the site could not be processed",
-			notes: []string{"list them with: granary doc list " + shortKB(y.kb) + " --state failed"}}
-	}
-	return nil
 }
 
 // ended answers with a run when it is over.
 func (y *siteSync) ended(ctx context.Context, name string, number int64) (*granaryv1.SiteRun, error) {
 	said := int32(-1)
 	for {
-		var res *granaryv1.ListSiteRunsResponse
-		if err := y.session.retry(ctx, func(ctx context.Context) (err error) {
-			res, err = call(ctx, y.session, y.session.sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
-			return err
-		}); err != nil {
+		res, err := callWithRetry(ctx, y.session, y.session.sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+		if err != nil {
 			return nil, err
 		}
 		for _, r := range res.GetRuns() {
@@ -190,25 +169,28 @@ func (y *siteSync) ended(ctx context.Context, name string, number int64) (*grana
 	}
 }
 
-// awaitSourceDocuments waits until no document of a source is being processed, and counts those that failed.
-func (s *session) awaitSourceDocuments(ctx context.Context, countByState func(context.Context) (map[string]int64, error)) (failed int64, err error) {
-	for {
-		var counts map[string]int64
-		if err := s.retry(ctx, func(ctx context.Context) (err error) {
-			counts, err = countByState(ctx)
-			return err
-		}); err != nil {
-			return 0, err
-		}
-		pending := false
-		for state, n := range counts {
-			pending = pending || n > 0 && !terminal(granaryv1.DocumentState(granaryv1.DocumentState_value["DOCUMENT_STATE_"+state]))
-		}
-		if !pending {
-			return counts["FAILED"], nil
-		}
-		if err := s.sleep(ctx, siteLook); err != nil {
-			return 0, err
+// sourceLabels are the words that messages use for a site or a connector.
+type sourceLabels struct{ kb, kind, id, item string }
+
+// awaitSourceDocuments waits until no document of a source is being processed. It fails if the run or a document did.
+func awaitSourceDocuments(ctx context.Context, s *session, run syncRun, l sourceLabels, get func() (syncedSource, error)) error {
+	source, err := get()
+	for err == nil && !allTerminal(source.GetDocumentCounts()) {
+		if err = s.sleep(ctx, siteLook); err == nil {
+			source, err = get()
 		}
 	}
+	if err != nil {
+		return err
+	}
+	switch failed := source.GetDocumentCounts()["FAILED"]; {
+	case run.GetError() != nil:
+		return &failure{message: fmt.Sprintf("run %d of %s %s did not complete", run.GetNumber(), l.kind, l.id)}
+	case run.GetFailedCount() > 0:
+		return &failure{message: plural(int(run.GetFailedCount()), l.item) + " failed"}
+	case failed > 0:
+		return &failure{message: plural(int(failed), "document") + " of the " + l.kind + " could not be processed",
+			notes: []string{"list them with: granary doc list " + shortKB(l.kb) + " --state failed"}}
+	}
+	return nil
 }

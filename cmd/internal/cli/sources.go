@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"granary.dev/granary/client/sources"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // source is one thing to add.
@@ -57,7 +61,7 @@ func (set *sourceSet) expand(args []string, stdin func() ([]byte, error), recurs
 
 // add takes a source, once however often it is named.
 func (set *sourceSet) add(s source) {
-	if key := firstOf(s.from, s.url); !set.seen[key] {
+	if key := cmp.Or(s.from, s.url); !set.seen[key] {
 		set.seen[key] = true
 		set.list = append(set.list, s)
 	}
@@ -72,15 +76,6 @@ func (src *source) choose(id, name string) {
 	if name != "" {
 		src.name, src.named = name, true
 	}
-}
-
-func firstOf(texts ...string) string {
-	for _, t := range texts {
-		if t != "" {
-			return t
-		}
-	}
-	return ""
 }
 
 func (set *sourceSet) addURL(raw string) {
@@ -189,3 +184,10 @@ func (set *sourceSet) addFile(p place, rel, name string) {
 }
 
 func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
+
+// spec returns the source's own copy of template, with a new request id.
+func (src source) spec(template *granaryv1.DocumentSpec) *granaryv1.DocumentSpec {
+	spec := proto.CloneOf(template)
+	spec.DocumentId, spec.DisplayName, spec.Origin, spec.RequestId = src.id, tail(src.name, maxDisplayName), src.from, requestID()
+	return spec
+}

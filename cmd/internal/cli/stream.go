@@ -101,24 +101,18 @@ func (f *follower) stream(ctx context.Context) (got bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = stream.Close() }()
-	for {
-		msg, err := stream.Receive()
-		if errors.Is(err, io.EOF) {
-			return got, nil
-		}
-		if err != nil {
-			return got, err
-		}
+	err = receiveAll(stream, func(msg *granaryv1.WatchEventsResponse) error {
 		got, f.met = true, true
 		watchdog.Reset(limit)
 		if err := f.handle(msg); err != nil {
-			return got, handleError{err}
+			return handleError{err}
 		}
 		if token := msg.GetResumeToken(); token != "" {
 			f.request.ResumeToken, f.request.FromStart = token, false
 		}
-	}
+		return nil
+	})
+	return got, err
 }
 
 // resumable reports whether a stream that ended with err may be taken up
@@ -142,4 +136,35 @@ func (f *follower) resumable(err error) bool {
 		return false
 	}
 	return f.met && !rpc.IsRemote()
+}
+
+// serverStream is a stream of responses.
+type serverStream[M any] interface {
+	Receive() (M, error)
+	Close() error
+}
+
+// receiveAll passes each message of a stream to handle, and closes the stream.
+func receiveAll[M any](stream serverStream[M], handle func(M) error) error {
+	defer func() { _ = stream.Close() }()
+	for {
+		msg, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = handle(msg)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// download writes the data of a stream's messages.
+func download[M interface{ GetData() []byte }](to io.Writer, stream serverStream[M]) error {
+	return receiveAll(stream, func(msg M) error {
+		_, err := to.Write(msg.GetData())
+		return err
+	})
 }

@@ -2,8 +2,8 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -143,17 +143,12 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 // remove deletes the documents of files that are gone.
 func (ad *adder) remove(ctx context.Context, gone []*granaryv1.Document) error {
 	const atOnce = 1000 // as many as the API takes
-	for len(gone) > 0 {
-		batch := gone[:min(atOnce, len(gone))]
-		gone = gone[len(batch):]
+	for batch := range slices.Chunk(gone, atOnce) {
 		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: ad.kb, RequestId: requestID()}
 		for _, d := range batch {
 			req.Names = append(req.Names, d.GetName())
 		}
-		if err := ad.session.retry(ctx, func(ctx context.Context) error {
-			_, err := call(ctx, ad.session, ad.session.docs.BatchDeleteDocuments, req)
-			return err
-		}); err != nil {
+		if _, err := callWithRetry(ctx, ad.session, ad.session.docs.BatchDeleteDocuments, req); err != nil {
 			return err
 		}
 		for _, d := range batch {
@@ -171,11 +166,9 @@ func (d *display) would(verb, name string, doc *granaryv1.Document) {
 	d.erase()
 	switch {
 	case d.out.json:
-		if raw, err := json.Marshal(map[string]string{"action": verb, "source": name, "document": doc.GetName()}); err == nil {
-			_ = d.out.rawJSON(raw)
-		}
+		_ = d.out.value(map[string]string{"action": verb, "source": name, "document": doc.GetName()})
 	default:
-		_ = d.out.printf("%s  %s\n", d.out.paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)), strings.TrimSpace(oneLine(name)+"  "+shortDoc(doc.GetName())))
+		d.out.printf("%s  %s\n", d.out.paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)), strings.TrimSpace(oneLine(name)+"  "+shortDoc(doc.GetName())))
 	}
 	d.draw(true)
 }

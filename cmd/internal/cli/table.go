@@ -1,9 +1,6 @@
 package cli
 
-import (
-	"io"
-	"strings"
-)
+import "strings"
 
 // cell is one field of a table.
 type cell struct {
@@ -28,24 +25,24 @@ func columnSteps() []int { return []int{20, 12, 6, 1} }
 
 // table prints rows in columns. On a terminal they fit its width: long texts end in an
 // ellipsis. In a pipe all of the text is there.
-func (o *output) table(header []string, rows [][]cell) error {
-	return o.aligned(header, rows, o.width)
+func (o *output) table(header []string, rows [][]cell) {
+	o.aligned(header, rows, o.width)
 }
 
 // pairs prints a list of names and values, uncut; empty values are left out.
 // styles has the values that are not plain, by name.
-func (o *output) pairs(styles map[string]style, pairs [][2]string) error {
+func (o *output) pairs(styles map[string]style, pairs [][2]string) {
 	var rows [][]cell
 	for _, p := range pairs {
 		if p[1] != "" {
 			rows = append(rows, []cell{{p[0], bold}, {p[1], styles[p[0]]}})
 		}
 	}
-	return o.aligned(nil, rows, 0)
+	o.aligned(nil, rows, 0)
 }
 
 // aligned prints rows in columns that fit limit together, unless that is 0.
-func (o *output) aligned(header []string, rows [][]cell, limit int) error {
+func (o *output) aligned(header []string, rows [][]cell, limit int) {
 	all := make([][]cell, 0, len(rows)+1)
 	if header != nil {
 		head := cells(header...)
@@ -72,8 +69,7 @@ func (o *output) aligned(header []string, rows [][]cell, limit int) error {
 	for _, row := range all {
 		b.WriteString(strings.TrimRight(o.row(row, widths), " ") + "\n")
 	}
-	_, err := io.WriteString(o.out, b.String())
-	return err
+	o.printf("%s", b.String())
 }
 
 func (o *output) row(row []cell, widths []int) string {
@@ -118,4 +114,13 @@ func narrow(widths []int, to, over int) int {
 		widths[widest]--
 	}
 	return over
+}
+
+// list prints a table, or the note empty to standard error if there are no rows.
+func (o *output) list(empty string, header []string, rows [][]cell) {
+	if len(rows) == 0 {
+		o.notef("%s", empty)
+		return
+	}
+	o.table(header, rows)
 }

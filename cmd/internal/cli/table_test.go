@@ -9,9 +9,7 @@ func printed(t *testing.T, width int, header []string, rows [][]cell) []string {
 	t.Helper()
 	var b strings.Builder
 	o := &output{out: &b, width: width}
-	if err := o.table(header, rows); err != nil {
-		t.Fatal(err)
-	}
+	o.table(header, rows)
 	return strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n")
 }
 

@@ -26,7 +26,7 @@ and require an operator token ("granary token issue --operator").`,
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			res, err := call(ctx, s, s.tenants.GetTenant, &granaryv1.GetTenantRequest{})
-			return out.show(res, err, func() error { return out.tenant(res.GetTenant()) })
+			return out.show(res, err, func() { out.tenant(res.GetTenant()) })
 		}),
 	}, a.tenantConfig(), a.tenantExport(), a.tenantImport())
 	cmd.AddCommand(a.tenantOperations()...)
@@ -73,7 +73,7 @@ Settings:` + nameList(settingPaths()),
 			}
 			tenant = updated.GetTenant()
 		}
-		return out.show(&granaryv1.GetTenantResponse{Tenant: tenant}, nil, func() error { return out.config(tenant.GetDefaultConfig()) })
+		return out.show(&granaryv1.GetTenantResponse{Tenant: tenant}, nil, func() { out.config(tenant.GetDefaultConfig()) })
 	})
 	return cmd
 }
@@ -97,26 +97,19 @@ func editConfig(config *granaryv1.Config, set, unset []string) error {
 	return nil
 }
 
-func (o *output) tenant(t *granaryv1.Tenant) error {
+func (o *output) tenant(t *granaryv1.Tenant) {
 	pairs := [][2]string{{"name", shortTenant(t.GetName())}, {"display name", t.GetDisplayName()}, {"tier", t.GetTier()}}
-	if err := o.pairs(nil, append(append(pairs, o.limits(t)...),
-		[2]string{"configuration version", fmt.Sprint(t.GetConfigVersion())})); err != nil {
-		return err
-	}
-	if err := o.printf("\n"); err != nil {
-		return err
-	}
-	return o.config(t.GetDefaultConfig())
+	o.pairs(nil, append(append(pairs, o.limits(t)...),
+		[2]string{"configuration version", fmt.Sprint(t.GetConfigVersion())}))
+	o.printf("\n")
+	o.config(t.GetDefaultConfig())
 }
 
 // config prints settings of one layer; what is unset shows as a hyphen.
-func (o *output) config(c *granaryv1.Config) error {
+func (o *output) config(c *granaryv1.Config) {
 	var rows [][]cell
 	walkSettings(c.ProtoReflect(), "", func(path, value string) {
-		if value == "" {
-			value = "-"
-		}
-		rows = append(rows, cells(path, value))
+		rows = append(rows, cells(path, dash(value)))
 	})
-	return o.table([]string{"SETTING", "VALUE"}, rows)
+	o.table([]string{"SETTING", "VALUE"}, rows)
 }

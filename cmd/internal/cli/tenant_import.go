@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -25,12 +26,9 @@ no roles are granted. To resume an interrupted import, repeat it with the same -
 	check := cmd.Flags().Bool("validate-only", false, "validate the archive without importing it")
 	request := cmd.Flags().String("request-id", "", "idempotency key; reuse it to resume an import (default: random)")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
-		id := *request
-		if id == "" {
-			id = requestID()
-		}
+		id := cmp.Or(*request, requestID())
 		res, err := sendTenant(ctx, s, a.env.Stdin, &granaryv1.ImportTenantSpec{ValidateOnly: *check, RequestId: id})
-		return out.show(res, err, func() error { return out.importedTenant(res, *check) })
+		return out.show(res, err, func() { out.importedTenant(res, *check) })
 	})
 	return cmd
 }
@@ -40,36 +38,30 @@ func sendTenant(ctx context.Context, s *session, from io.Reader, spec *granaryv1
 	if err != nil {
 		return nil, err
 	}
-	err = stream.Send(&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: spec}})
-	if err := sendPieces(from, err, func(data []byte) error {
-		return stream.Send(&granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: data}})
-	}); err != nil {
+	err = sendParts(stream.Send, &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: spec}}, from, importPiece,
+		func(data []byte) *granaryv1.ImportTenantRequest {
+			return &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: data}}
+		})
+	if err != nil {
 		return nil, err
 	}
 	return stream.CloseAndReceive()
 }
 
-func (o *output) importedTenant(res *granaryv1.ImportTenantResponse, checked bool) error {
+func (o *output) importedTenant(res *granaryv1.ImportTenantResponse, checked bool) {
 	verb := "imported"
 	if checked {
 		verb = "the archive is valid:"
 	}
 	for _, k := range res.GetKnowledgeBases() {
-		if err := o.printf("%s: %s %d documents, %s of sources\n", shortKB(k.GetName()), verb, k.GetDocuments(), o2bytes(o, k.GetSourceBytes())); err != nil {
-			return err
-		}
+		o.printf("%s: %s %d documents, %s of sources\n", shortKB(k.GetName()), verb, k.GetDocuments(), o2bytes(o, k.GetSourceBytes()))
 		if n := k.GetExpiredDocuments(); n > 0 {
-			if err := o.printf("%s: skipped %d expired documents\n", shortKB(k.GetName()), n); err != nil {
-				return err
-			}
+			o.printf("%s: skipped %d expired documents\n", shortKB(k.GetName()), n)
 		}
 	}
-	if err := o.printf("%s %d knowledge bases, %d workspaces, %d role bindings\n", verb, len(res.GetKnowledgeBases()), res.GetWorkspaces(),
-		res.GetRoleBindings()); err != nil {
-		return err
-	}
+	o.printf("%s %d knowledge bases, %d workspaces, %d role bindings\n", verb, len(res.GetKnowledgeBases()), res.GetWorkspaces(),
+		res.GetRoleBindings())
 	if n := res.GetApiKeys(); n > 0 {
 		o.notef("%d API keys were not imported; recreate them with: granary key create", n)
 	}
-	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
@@ -101,9 +100,9 @@ Quotas that --limit can override:` + nameList(limitNames()),
 		if err == nil && res.GetAdminKeySecret() == "" {
 			return errors.New("the tenant was created without a key, because the server is too old for --admin-key")
 		}
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			out.notef("created tenant %s and admin key %s. Store the key now: it is not shown again", req.GetTenantId(), shortKey(res.GetAdminKey().GetName()))
-			return out.printf("%s\n", res.GetAdminKeySecret())
+			out.printf("%s\n", res.GetAdminKeySecret())
 		})
 	})
 	return cmd
@@ -111,7 +110,7 @@ Quotas that --limit can override:` + nameList(limitNames()),
 
 // oneTenant prints the tenant of an answer.
 func (o *output) oneTenant(res proto.Message, t *granaryv1.Tenant, err error) error {
-	return o.show(res, err, func() error { return o.described(t) })
+	return o.show(res, err, func() { o.described(t) })
 }
 
 func (a *app) tenantList() *cobra.Command {
@@ -123,17 +122,13 @@ func (a *app) tenantList() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: a.operate(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: tenantPage})
-			return out.show(all, err, func() error {
-				if len(all.GetTenants()) == 0 {
-					out.notef("no tenants; create one with: granary tenant create NAME")
-					return nil
-				}
+			return out.show(all, err, func() {
 				var rows [][]cell
 				for _, t := range all.GetTenants() {
 					rows = append(rows, append(append(cells(shortTenant(t.GetName()), t.GetTier()), tenantStateCell(t.GetState())),
 						cells(dash(stamp(t.GetPurgeTime())), t.GetDisplayName())...))
 				}
-				return out.table([]string{"NAME", "TIER", "STATE", "ERASED AT", "DISPLAY NAME"}, rows)
+				out.list("no tenants; create one with: granary tenant create NAME", []string{"NAME", "TIER", "STATE", "ERASED AT", "DISPLAY NAME"}, rows)
 			})
 		}),
 	}
@@ -249,12 +244,9 @@ the tenant. The command asks for confirmation on a terminal; scripts must pass -
 	window := cmd.Flags().String("undelete-for", "30d", "grace period before erasure, such as 30d or 12h; 0 erases immediately")
 	yes := cmd.Flags().BoolP("yes", "y", false, "skip the confirmation prompt")
 	cmd.RunE = a.operate(func(ctx context.Context, s *session, out *output, args []string) error {
-		age := time.Duration(0)
-		if *window != "0" {
-			var err error
-			if age, err = parseAge(*window); err != nil {
-				return usagef("--undelete-for: %s", err)
-			}
+		age, err := parseAgeOrZero("--undelete-for", *window)
+		if err != nil {
+			return err
 		}
 		if !*yes {
 			what := fmt.Sprintf("Delete tenant %q and erase all its data after %s?", shortTenant(args[0]), *window)
@@ -285,7 +277,7 @@ func (a *app) tenantUndelete() *cobra.Command {
 }
 
 func tenantStateCell(s granaryv1.TenantState) cell {
-	c := cell{text: shortEnum(s.Descriptor(), s.Number())}
+	c := cell{text: enumText(s)}
 	switch s {
 	case granaryv1.TenantState_TENANT_STATE_ACTIVE:
 		c.style = green
@@ -298,7 +290,7 @@ func tenantStateCell(s granaryv1.TenantState) cell {
 }
 
 // described prints a tenant as its operator sees it.
-func (o *output) described(t *granaryv1.Tenant) error {
+func (o *output) described(t *granaryv1.Tenant) {
 	state, born := tenantStateCell(t.GetState()), "implicitly, on first request"
 	if t.GetCreatedByOperator() {
 		born = "by an operator"
@@ -312,7 +304,7 @@ func (o *output) described(t *granaryv1.Tenant) error {
 		{"created", born},
 		{"tier", t.GetTier()},
 	}
-	return o.pairs(map[string]style{"state": state.style}, append(append(pairs, o.limits(t)...), [2]string{"etag", t.GetEtag()}))
+	o.pairs(map[string]style{"state": state.style}, append(append(pairs, o.limits(t)...), [2]string{"etag", t.GetEtag()}))
 }
 
 // limits are the limits in force, and which of them are this tenant's alone.

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,23 +124,20 @@ func readStdin(r io.Reader) ([]byte, error) {
 // errNoStreaming says that a streamed request did not get through as such.
 var errNoStreaming = errors.New("the server does not accept streaming uploads")
 
-// sendParts sends the bytes of body, a message's worth at a time.
-func sendParts(body io.Reader, send func([]byte) error) error {
-	part := make([]byte, uploadPart)
-	for {
-		n, err := io.ReadFull(body, part)
-		if n > 0 {
-			if err := send(part[:n]); err != nil {
-				return err
-			}
-		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil
-		}
-		if err != nil {
-			return err
+// sendParts sends the first message of a stream, and then body in parts of the given size. If the server
+// responds early, it returns nil: the response says why.
+func sendParts[M any](send func(M) error, first M, body io.Reader, size int, message func([]byte) M) error {
+	err := send(first)
+	for part := make([]byte, size); err == nil; {
+		var n int
+		if n, err = io.ReadFull(body, part); n > 0 {
+			err = cmp.Or(send(message(part[:n])), err)
 		}
 	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil
+	}
+	return err
 }
 
 // stream sends a source by UploadDocument.
@@ -157,14 +155,11 @@ func (s *session) stream(ctx context.Context, spec *granaryv1.DocumentSpec, src 
 	if err != nil {
 		return addition{}, err
 	}
-	err = stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}})
-	if err == nil {
-		err = sendParts(body, func(part []byte) error {
-			return stream.Send(&granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: part}})
+	err = sendParts(stream.Send, &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}}, body, uploadPart,
+		func(data []byte) *granaryv1.UploadDocumentRequest {
+			return &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: data}}
 		})
-	}
-	// io.EOF means that the server answered early; its answer says why.
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil {
 		return addition{}, err
 	}
 	res, err := stream.CloseAndReceive()
@@ -228,28 +223,16 @@ func (s *session) uploadParts(ctx context.Context, src source) (token string, er
 		if n == 0 && token != "" {
 			break
 		}
-		err := s.retry(ctx, func(ctx context.Context) error {
-			res, err := call(ctx, s, s.docs.AppendUpload, &granaryv1.AppendUploadRequest{UploadToken: token, Data: part[:n]})
-			if err == nil {
-				token = res.GetUploadToken()
-			}
-			return err
-		})
+		res, err := callWithRetry(ctx, s, s.docs.AppendUpload, &granaryv1.AppendUploadRequest{UploadToken: token, Data: part[:n]})
 		if err != nil {
 			return "", err
 		}
+		token = res.GetUploadToken()
 	}
 	return token, nil
 }
 
 func (s *session) create(ctx context.Context, req *granaryv1.CreateDocumentRequest) (addition, error) {
-	var added addition
-	err := s.retry(ctx, func(ctx context.Context) error {
-		res, err := call(ctx, s, s.docs.CreateDocument, req)
-		if err == nil {
-			added = addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}
-		}
-		return err
-	})
-	return added, err
+	res, err := callWithRetry(ctx, s, s.docs.CreateDocument, req)
+	return addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}, err
 }

@@ -68,10 +68,10 @@ drift.`,
 
 // usage prints one line for each limit.
 func (o *output) usage(res proto.Message, u *granaryv1.Usage, err error) error {
-	return o.show(res, err, func() error { return o.quotas(u.GetQuotas()) })
+	return o.show(res, err, func() { o.quotas(u.GetQuotas()) })
 }
 
-func (o *output) quotas(quotas []*granaryv1.Quota) error {
+func (o *output) quotas(quotas []*granaryv1.Quota) {
 	var rows [][]cell
 	for _, q := range quotas {
 		number := o.number
@@ -90,7 +90,7 @@ func (o *output) quotas(quotas []*granaryv1.Quota) error {
 		row = append(row, left)
 		rows = append(rows, append(row, cells(burst, stamp(q.GetResetTime()))...))
 	}
-	return o.table([]string{"LIMIT", "USED", "QUOTA", "REMAINING", "BURST", "RESETS"}, rows)
+	o.table([]string{"LIMIT", "USED", "QUOTA", "REMAINING", "BURST", "RESETS"}, rows)
 }
 
 // metricText names a limit, and the knowledge base it is of if each has its own.

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"encoding/json"
+	"context"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -26,27 +26,20 @@ func (a *app) versionCommand() *cobra.Command {
 		Short:   "Show version and build information",
 		Example: "  granary version\n  granary version --json | jq -r .revision",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			out, err := a.output()
-			if err != nil {
-				return err
-			}
+		RunE: a.local(func(_ context.Context, out *output, _ []string) error {
 			v := readVersion(a.env.BuildInfo)
 			if out.json {
-				raw, err := json.Marshal(v)
-				if err != nil {
-					return err
-				}
-				return out.rawJSON(raw)
+				return out.value(v)
 			}
 			revision := v.Revision
 			if v.Modified {
 				revision += " (modified)"
 			}
-			return out.pairs(nil, [][2]string{
+			out.pairs(nil, [][2]string{
 				{"granary", v.Version}, {"revision", revision}, {"commit time", v.Time}, {"go", v.Go}, {"platform", v.Platform},
 			})
-		},
+			return nil
+		}),
 	})
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -188,10 +189,7 @@ func (w *waiter) settle(doc string, e ending) {
 func (w *waiter) wait(ctx context.Context) error {
 	read := w.early
 	for {
-		w.mu.Lock()
-		left := len(w.expects)
-		w.mu.Unlock()
-		if left == 0 {
+		if w.left() == 0 {
 			return nil
 		}
 		var live chan struct{}
@@ -217,26 +215,16 @@ func (w *waiter) wait(ctx context.Context) error {
 // events flowed.
 func (w *waiter) readAll(ctx context.Context) error {
 	w.mu.Lock()
-	names := make([]string, 0, len(w.expects))
-	for name := range w.expects {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(w.expects))
 	w.mu.Unlock()
 	for _, name := range names {
-		err := w.session.retry(ctx, func(ctx context.Context) error {
-			res, err := call(ctx, w.session, w.session.docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
-			if err != nil {
-				return err
-			}
-			d := res.GetDocument()
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.settle(name, endingOf(d))
-			return nil
-		})
+		res, err := callWithRetry(ctx, w.session, w.session.docs.GetDocument, &granaryv1.GetDocumentRequest{Name: name})
 		if err != nil {
 			return err
 		}
+		w.mu.Lock()
+		w.settle(name, endingOf(res.GetDocument()))
+		w.mu.Unlock()
 	}
 	return nil
 }

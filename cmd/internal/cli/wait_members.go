@@ -20,7 +20,7 @@ func (w *waiter) waitWithMembers(ctx context.Context) error {
 	var members []*granaryv1.Document
 	for _, name := range empty {
 		list, err := listAll(ctx, w.session, w.session.docs.ListDocuments,
-			&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: listMost, OriginPrefix: kb.MemberOrigin(path.Base(name), "")})
+			&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: listPage, OriginPrefix: kb.MemberOrigin(path.Base(name), "")})
 		if err != nil {
 			return err
 		}

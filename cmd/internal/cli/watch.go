@@ -60,25 +60,27 @@ func (o *output) watched(msg *granaryv1.WatchEventsResponse) error {
 		return o.message(msg)
 	}
 	if e := msg.GetEvent(); e != nil {
-		return o.event(e)
+		o.event(e)
+		return o.writeErr
 	}
 	p := msg.GetProgress()
 	if p == nil {
 		return nil // from a newer server
 	}
 	line := fmt.Sprintf("%-20s  %6s  %-20s  %s  v%d  %s  %3.0f%%", "", "", "progress", shortDoc(p.GetDocument()), p.GetVersion(),
-		stateText(p.GetState()), p.GetFraction()*100)
+		enumText(p.GetState()), p.GetFraction()*100)
 	if p.GetRetryTime() != nil {
 		line += "  next retry " + stamp(p.GetRetryTime())
 	}
 	if w := waitText(p.GetWaitReason(), p.GetWaitUntil()); w != "" {
 		line += "  waiting: " + w
 	}
-	return o.printf("%s\n", o.paint(dim, oneLineKeepingGaps(line)))
+	o.printf("%s\n", o.paint(dim, oneLineKeepingGaps(line)))
+	return o.writeErr
 }
 
 // event prints an entry of the journal in one line.
-func (o *output) event(e *granaryv1.Event) error {
+func (o *output) event(e *granaryv1.Event) {
 	parts := []string{
 		o.paint(dim, fmt.Sprintf("%-20s", stamp(e.GetTime()))),
 		fmt.Sprintf("%6d", e.GetRevision()),
@@ -88,7 +90,7 @@ func (o *output) event(e *granaryv1.Event) error {
 		parts = append(parts, oneLine(shortDoc(e.GetDocument())), fmt.Sprintf("v%d", e.GetVersion()))
 	}
 	if e.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_UNSPECIFIED {
-		parts = append(parts, o.paint(stateStyle(e.GetState()), stateText(e.GetState())))
+		parts = append(parts, o.paint(stateStyle(e.GetState()), enumText(e.GetState())))
 	}
 	if e.GetError() != nil {
 		parts = append(parts, o.paint(red, oneLine(errorText(e.GetError()))))
@@ -99,7 +101,7 @@ func (o *output) event(e *granaryv1.Event) error {
 	}
 	sort.Strings(details)
 	parts = append(parts, details...)
-	return o.printf("%s\n", strings.TrimRight(strings.Join(parts, "  "), " "))
+	o.printf("%s\n", strings.TrimRight(strings.Join(parts, "  "), " "))
 }
 
 // oneLineKeepingGaps drops control characters and line feeds, and keeps columns.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -69,9 +70,9 @@ redirect it to a file or a secret manager.`,
 		w := f.webhook()
 		w.Url = args[0]
 		res, err := call(ctx, s, s.hooks.CreateWebhook, &granaryv1.CreateWebhookRequest{Webhook: w, RequestId: requestID()})
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			out.notef("created webhook %s: %s. Store the secret now: it is not shown again", shortWebhook(res.GetWebhook().GetName()), wishText(res.GetWebhook()))
-			return out.printf("%s\n", res.GetSecret())
+			out.printf("%s\n", res.GetSecret())
 		})
 	})
 	return cmd
@@ -79,7 +80,7 @@ redirect it to a file or a secret manager.`,
 
 // wishText says what a webhook is told.
 func wishText(w *granaryv1.Webhook) string {
-	text := firstOf(strings.Join(w.GetEventTypes(), ", "), "all events")
+	text := cmp.Or(strings.Join(w.GetEventTypes(), ", "), "all events")
 	if len(w.GetKnowledgeBases()) == 0 {
 		return text
 	}
@@ -109,25 +110,25 @@ func (a *app) webhookList() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := call(ctx, s, s.hooks.ListWebhooks, &granaryv1.ListWebhooksRequest{})
-			return out.show(all, err, func() error {
+			return out.show(all, err, func() {
 				if len(all.GetWebhooks()) == 0 {
 					out.notef("no webhooks; create one with: granary webhook create https://…")
 				}
-				return out.webhooks(all.GetWebhooks()...)
+				out.webhooks(all.GetWebhooks()...)
 			})
 		}),
 	}
 }
 
-func (o *output) webhooks(all ...*granaryv1.Webhook) error {
+func (o *output) webhooks(all ...*granaryv1.Webhook) {
 	if len(all) == 0 {
-		return nil
+		return
 	}
 	var rows [][]cell
 	for _, w := range all {
 		rows = append(rows, cells(shortWebhook(w.GetName()), webhookState(w), dash(w.GetDisplayName()), wishText(w), w.GetUrl()))
 	}
-	return o.table([]string{"WEBHOOK", "STATE", "DISPLAY NAME", "EVENTS", "URL"}, rows)
+	o.table([]string{"WEBHOOK", "STATE", "DISPLAY NAME", "EVENTS", "URL"}, rows)
 }
 
 func (a *app) webhookUpdate() *cobra.Command {
@@ -154,7 +155,7 @@ func (a *app) webhookUpdate() *cobra.Command {
 			return usagef("nothing to change: pass --url, --event, --kb, --display-name or --disabled")
 		}
 		res, err := call(ctx, s, s.hooks.UpdateWebhook, &granaryv1.UpdateWebhookRequest{Webhook: w, UpdateMask: mask, RequestId: requestID()})
-		return out.show(res, err, func() error { return out.webhooks(res.GetWebhook()) })
+		return out.show(res, err, func() { out.webhooks(res.GetWebhook()) })
 	})
 	return cmd
 }
@@ -167,7 +168,7 @@ func (a *app) webhookDelete() *cobra.Command {
 		Args:    exactArgs("WEBHOOK"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.hooks.DeleteWebhook, &granaryv1.DeleteWebhookRequest{Name: args[0], RequestId: requestID()})
-			return out.show(res, err, func() error { return out.printf("deleted webhook %s\n", shortWebhook(args[0])) })
+			return out.show(res, err, func() { out.printf("deleted webhook %s\n", shortWebhook(args[0])) })
 		}),
 	}
 }
@@ -183,13 +184,11 @@ func (a *app) webhookTest() *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("event", cobra.FixedCompletions(tenant.WebhookEventTypes(), cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 		res, err := call(ctx, s, s.hooks.TestWebhook, &granaryv1.TestWebhookRequest{Name: args[0], EventType: *event})
-		return out.show(res, err, func() error {
-			d := res.GetDelivery()
-			if d.GetState() == granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_DELIVERED {
-				return out.printf("%s was delivered: %s in %s\n", d.GetEventType(), answerText(d), tookText(d))
-			}
+		d := res.GetDelivery()
+		if err == nil && !out.json && d.GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_DELIVERED {
 			return &failure{message: d.GetEventType() + " was not delivered: " + answerText(d)}
-		})
+		}
+		return out.show(res, err, func() { out.printf("%s was delivered: %s in %s\n", d.GetEventType(), answerText(d), tookText(d)) })
 	})
 	return cmd
 }
@@ -226,17 +225,13 @@ func (a *app) webhookDeliveries() *cobra.Command {
 			req.State = granaryv1.WebhookDeliveryState(n)
 		}
 		all, err := call(ctx, s, s.hooks.ListWebhookDeliveries, req)
-		return out.show(all, err, func() error {
-			if len(all.GetDeliveries()) == 0 {
-				out.notef("no deliveries")
-				return nil
-			}
+		return out.show(all, err, func() {
 			var rows [][]cell
 			for _, d := range all.GetDeliveries() {
-				rows = append(rows, cells(d.GetName()[strings.LastIndexByte(d.GetName(), '/')+1:], stamp(d.GetLastAttemptTime()),
-					flagName(shortEnum(d.GetState().Descriptor(), d.GetState().Number())), strconv.Itoa(int(d.GetAttempts())), answerText(d), tookText(d), d.GetEventType(), d.GetSubject()))
+				rows = append(rows, cells(lastSegment(d.GetName()), stamp(d.GetLastAttemptTime()),
+					flagName(enumText(d.GetState())), strconv.Itoa(int(d.GetAttempts())), answerText(d), tookText(d), d.GetEventType(), d.GetSubject()))
 			}
-			return out.table([]string{"DELIVERY", "LAST ATTEMPT", "OUTCOME", "ATTEMPTS", "RESPONSE", "DURATION", "EVENT", "SUBJECT"}, rows)
+			out.list("no deliveries", []string{"DELIVERY", "LAST ATTEMPT", "OUTCOME", "ATTEMPTS", "RESPONSE", "DURATION", "EVENT", "SUBJECT"}, rows)
 		})
 	})
 	return cmd
@@ -267,8 +262,8 @@ func (a *app) webhookResend() *cobra.Command {
 			req.What = &granaryv1.ResendWebhookDeliveriesRequest_Delivery{Delivery: args[1]}
 		}
 		res, err := call(ctx, s, s.hooks.ResendWebhookDeliveries, req)
-		return out.show(res, err, func() error {
-			return out.printf("resending; check progress with: granary webhook deliveries %s\n", shortWebhook(args[0]))
+		return out.show(res, err, func() {
+			out.printf("resending; check progress with: granary webhook deliveries %s\n", shortWebhook(args[0]))
 		})
 	})
 	return cmd
@@ -293,17 +288,14 @@ that you can update the receiver without rejected deliveries.`,
 	}
 	keep := cmd.Flags().String("keep", "24h", "how long the previous secret stays valid; 0 revokes it immediately")
 	cmd.RunE = a.run(func(ctx context.Context, s *session, out *output, args []string) error {
-		var former time.Duration
-		if *keep != "0" {
-			var err error
-			if former, err = parseAge(*keep); err != nil {
-				return usagef("--keep: %s", err)
-			}
+		former, err := parseAgeOrZero("--keep", *keep)
+		if err != nil {
+			return err
 		}
 		res, err := call(ctx, s, s.hooks.RotateWebhookSecret, &granaryv1.RotateWebhookSecretRequest{Name: args[0], KeepFormer: durationpb.New(former), RequestId: requestID()})
-		return out.show(res, err, func() error {
+		return out.show(res, err, func() {
 			out.notef("the previous secret of webhook %s stays valid for %s. Store the new secret now: it is not shown again", shortWebhook(args[0]), *keep)
-			return out.printf("%s\n", res.GetSecret())
+			out.printf("%s\n", res.GetSecret())
 		})
 	})
 	return cmd

@@ -27,12 +27,12 @@ workspace "default" unless you choose another.`,
 	return cmd
 }
 
-func (o *output) workspaces(list ...*granaryv1.Workspace) error {
+func (o *output) workspaces(list ...*granaryv1.Workspace) {
 	var rows [][]cell
 	for _, w := range list {
 		rows = append(rows, cells(shortWorkspace(w.GetName()), dash(stamp(w.GetCreateTime())), w.GetDisplayName()))
 	}
-	return o.table([]string{"NAME", "CREATED", "DISPLAY NAME"}, rows)
+	o.table([]string{"NAME", "CREATED", "DISPLAY NAME"}, rows)
 }
 
 func (a *app) workspaceCreate() *cobra.Command {
@@ -47,7 +47,7 @@ func (a *app) workspaceCreate() *cobra.Command {
 		res, err := call(ctx, s, s.access.CreateWorkspace, &granaryv1.CreateWorkspaceRequest{RequestId: requestID(),
 			WorkspaceId: shortWorkspace(args[0]), DisplayName: *name,
 		})
-		return out.show(res, err, func() error { return out.workspaces(res.GetWorkspace()) })
+		return out.show(res, err, func() { out.workspaces(res.GetWorkspace()) })
 	})
 	return cmd
 }
@@ -60,7 +60,7 @@ func (a *app) workspaceGet() *cobra.Command {
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.access.GetWorkspace, &granaryv1.GetWorkspaceRequest{Name: args[0]})
-			return out.show(res, err, func() error { return out.workspaces(res.GetWorkspace()) })
+			return out.show(res, err, func() { out.workspaces(res.GetWorkspace()) })
 		}),
 	}
 }
@@ -73,7 +73,7 @@ func (a *app) workspaceList() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: a.run(func(ctx context.Context, s *session, out *output, _ []string) error {
 			all, err := listAll(ctx, s, s.access.ListWorkspaces, &granaryv1.ListWorkspacesRequest{PageSize: listPage})
-			return out.show(all, err, func() error { return out.workspaces(all.GetWorkspaces()...) })
+			return out.show(all, err, func() { out.workspaces(all.GetWorkspaces()...) })
 		}),
 	}
 }
@@ -93,7 +93,7 @@ func (a *app) workspaceUpdate() *cobra.Command {
 		res, err := call(ctx, s, s.access.UpdateWorkspace, &granaryv1.UpdateWorkspaceRequest{
 			Workspace: &granaryv1.Workspace{Name: workspacePrefix + shortWorkspace(args[0]), DisplayName: *name},
 		})
-		return out.show(res, err, func() error { return out.workspaces(res.GetWorkspace()) })
+		return out.show(res, err, func() { out.workspaces(res.GetWorkspace()) })
 	})
 	return cmd
 }
@@ -106,7 +106,7 @@ func (a *app) workspaceDelete() *cobra.Command {
 		Args:    exactArgs("NAME"),
 		RunE: a.run(func(ctx context.Context, s *session, out *output, args []string) error {
 			res, err := call(ctx, s, s.access.DeleteWorkspace, &granaryv1.DeleteWorkspaceRequest{Name: args[0]})
-			return out.show(res, err, func() error { return out.printf("deleted workspace %s\n", shortWorkspace(args[0])) })
+			return out.show(res, err, func() { out.printf("deleted workspace %s\n", shortWorkspace(args[0])) })
 		}),
 	}
 }
