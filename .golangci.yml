@@ -296,14 +296,23 @@ linters:
             - {pkg: granary.dev/granary, desc: "programs that import it get nothing of the server"}
         cli-backup:
           # Verifying a backup and restoring it into an empty store need no server.
-          files: ["**/cmd/internal/cli/backup*.go", "!$test"]
+          files: ["**/cmd/internal/cli/backup/*.go", "!$test"]
           list-mode: lax
           allow: [granary.dev/granary/proto/gen, granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/journal$,
-            granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres]
+            granary.dev/granary/internal/s3, granary.dev/granary/storage/backup, granary.dev/granary/storage/sealed, granary.dev/granary/storage/embedded, granary.dev/granary/storage/postgres,
+            granary.dev/granary/cmd/internal/cli/cmdutil, granary.dev/granary/cmd/internal/cli/output, granary.dev/granary/cmd/internal/cli/resource]
           deny:
             - {pkg: granary.dev/granary, desc: "the backup commands use the public API and the stores only"}
+        cli-nouns:
+          # "granary sync", in doc, hands websites to connector.
+          files: ["**/cmd/internal/cli/*/*.go", "!**/cmd/internal/cli/doc/sync.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/cmd/internal/cli/cmdutil, granary.dev/granary/cmd/internal/cli/output, granary.dev/granary/cmd/internal/cli/resource,
+            granary.dev/granary/cmd/internal/cli/questions]
+          deny:
+            - {pkg: granary.dev/granary/cmd/internal/cli, desc: "the packages of commands do not import each other"}
         cli:
-          files: ["**/cmd/internal/cli/*.go", "!**/cmd/internal/cli/backup*.go", "!$test"]
+          files: ["**/cmd/internal/cli/*.go", "**/cmd/internal/cli/*/*.go", "!**/cmd/internal/cli/backup/*.go", "!$test"]
           # The stable reasons of errors are part of the API; an export of the audit is
           # verified without a server; the tools of assistants are clients, too; answers are judged
           # by the same pure functions as in a server's test runs.

@@ -10,14 +10,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
 // Each command of each release is there, and takes each of its flags with the same
 // kind of value. Others may stand beside them.
 func TestReleasedCommandsAreAccepted_I5(t *testing.T) {
 	there := map[string][]string{}
-	listCommands(there, "granary", command(cli.Env{}))
+	listCommands(there, "granary", command(cmdutil.Env{}))
 	for line := range strings.Lines(string(read(t, "commands.txt")) + string(read(t, second+"commands.txt"))) {
 		name, flags, _ := strings.Cut(strings.TrimSpace(line), " -")
 		got, ok := there[name]

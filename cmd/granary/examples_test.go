@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/internal/testsize"
 )
 
@@ -57,7 +57,7 @@ func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
 // understood parses a command line without running it. What has an ellipsis is cut short,
 // and its arguments are not counted.
 func understood(line []string) error {
-	cmd, rest, err := command(cli.Env{}).Find(line)
+	cmd, rest, err := command(cmdutil.Env{}).Find(line)
 	if err != nil {
 		return err
 	}

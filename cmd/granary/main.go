@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/certs"
 	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/masterkey"
 	"granary.dev/granary/cmd/internal/model"
 	"granary.dev/granary/cmd/internal/node"
@@ -22,7 +23,7 @@ func main() { os.Exit(run()) }
 func run() int {
 	ctx, stop := untilSignal()
 	defer stop()
-	return cli.Execute(ctx, command(cli.OSEnv()))
+	return cli.Execute(ctx, command(cmdutil.OSEnv()))
 }
 
 // untilSignal ends a context with the first signal. A second one ends the process at once.
@@ -46,7 +47,7 @@ func untilSignal() (context.Context, func()) {
 }
 
 // command is the whole command line.
-func command(env cli.Env) *cobra.Command {
+func command(env cmdutil.Env) *cobra.Command {
 	env.ExtraCommands = []*cobra.Command{node.ServeCommand(), node.TokenCommand(), certs.Command(), masterkey.Command(), model.Command(env), node.ParseWorkerCommand()}
 	return cli.Root(env)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
 var update = flag.Bool("update", false, "regenerate docs/reference/cli.md")
@@ -31,7 +31,7 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	if !ok {
 		t.Fatalf("%s lacks the line %s", referencePage, generatedMarker)
 	}
-	switch want := head + generatedMarker + renderReference(command(cli.Env{})); {
+	switch want := head + generatedMarker + renderReference(command(cmdutil.Env{})); {
 	case want == string(have):
 	case *update:
 		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {

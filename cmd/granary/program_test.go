@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
 // program runs command lines of one version of granary until they end, or ctx does.
@@ -29,7 +30,7 @@ type program func(ctx context.Context, env map[string]string, stdin io.Reader, s
 
 // today is the version under test, in this process.
 func today(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int {
-	root := command(cli.Env{Stdin: stdin, Stdout: stdout, Stderr: stderr, Getenv: func(name string) string { return env[name] }})
+	root := command(cmdutil.Env{Stdin: stdin, Stdout: stdout, Stderr: stderr, Getenv: func(name string) string { return env[name] }})
 	root.SetArgs(args)
 	return cli.Execute(ctx, root)
 }

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -38,13 +40,13 @@ func TestOutputOfTheAccessCommandsMatchesItsGoldenFiles_B1(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			url := (&fake{answer: accessScript}).serve(t, false)
 			pipe := granary(t, url, world{}, args...)
-			wantCode(t, pipe, ExitOK)
+			wantCode(t, pipe, cmdutil.ExitOK)
 			if strings.Contains(pipe.stdout, "\x1b") {
 				t.Errorf("a pipe got escape sequences: %q", pipe.stdout)
 			}
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
 			term := granary(t, url, world{terminal: true, width: 100}, args...)
-			wantCode(t, term, ExitOK)
+			wantCode(t, term, cmdutil.ExitOK)
 			golden(t, name+".terminal", term.stdout+"--- stderr\n"+term.stderr)
 		})
 	}
@@ -78,7 +80,7 @@ func TestAccessJSONParsesAsTheResponse_B1(t *testing.T) {
 		{"tenant undelete acme", &granaryv1.UndeleteTenantResponse{}, nil},
 	} {
 		r := granary(t, url, world{}, append(strings.Fields(c.args), "--json")...)
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		if err := protojson.Unmarshal([]byte(r.stdout), c.into); err != nil || strings.Count(r.stdout, "\n") != 1 {
 			t.Errorf("%s: %v in %q", c.args, err, r.stdout)
 		}
@@ -109,11 +111,11 @@ func TestAccessCommandsSendTheirFlags_B1(t *testing.T) {
 		{"tenant update acme --limit api_calls_per_hour=5", &granaryv1.UpdateTenantRequest{Name: "acme", Etag: "t4", LimitOverrides: more}},
 		{"tenant update acme --tier-limits", &granaryv1.UpdateTenantRequest{Name: "acme", Etag: "t4", LimitOverrides: &granaryv1.TenantLimits{}}},
 		{"tenant suspend acme --reason r", &granaryv1.SuspendTenantRequest{Name: "acme", Reason: "r"}},
-		{"tenant delete acme -y", &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(30 * day)}},
+		{"tenant delete acme -y", &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(30 * cmdutil.Day)}},
 		{"tenant delete acme -y --undelete-for 0", &granaryv1.DeleteTenantRequest{Name: "acme", UndeleteFor: durationpb.New(0)}},
 	} {
 		f := &fake{answer: accessScript}
-		wantCode(t, granary(t, f.serve(t, false), world{}, strings.Fields(c.args)...), ExitOK)
+		wantCode(t, granary(t, f.serve(t, false), world{}, strings.Fields(c.args)...), cmdutil.ExitOK)
 		sent := f.requests[len(f.requests)-1]
 		id := sent.ProtoReflect().Descriptor().Fields().ByName("request_id")
 		if creates := strings.Contains(c.args, " create"); id != nil && creates == (sent.ProtoReflect().Get(id).String() == "") {
@@ -145,7 +147,7 @@ func TestAccessUsageErrors_B1(t *testing.T) {
 		"tenant delete acme -y --undelete-for x":      "--undelete-for",
 	} {
 		r := granary(t, url, world{}, strings.Fields(args)...)
-		wantCode(t, r, ExitUsage)
+		wantCode(t, r, cmdutil.ExitUsage)
 		wantContains(t, r.stderr, says)
 	}
 	if len(f.requests) > 0 {
@@ -156,7 +158,7 @@ func TestAccessUsageErrors_B1(t *testing.T) {
 // Standard output has the key alone, so that it can be piped to where it is kept.
 func TestANewKeyAloneGoesToStandardOutput_B1(t *testing.T) {
 	r := granary(t, (&fake{answer: accessScript}).serve(t, false), world{}, "key", "create", "ci")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	if r.stdout != "grnk_acme_jb2xg4tfmzuwk3lp_madeup\n" || strings.Contains(r.stderr, "madeup") {
 		t.Errorf("%q, %q", r.stdout, r.stderr)
 	}
@@ -172,7 +174,7 @@ func TestTenantCommandsSendTheRightToken_B1(t *testing.T) {
 	}}
 	url := f.serve(t, false)
 	for _, args := range []string{"tenant get", "tenant show acme", "tenant list", "whoami"} {
-		wantCode(t, granary(t, url, world{}, strings.Fields(args)...), ExitOK)
+		wantCode(t, granary(t, url, world{}, strings.Fields(args)...), cmdutil.ExitOK)
 	}
 	if sent := strings.Join(f.headers, ","); sent != "Bearer s3cret-token,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-operator,Bearer s3cret-token" {
 		t.Errorf("sent %q", sent)
@@ -186,12 +188,12 @@ func TestAnEndIsATimeADateOrATimeSpan_B1(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "2027-03-01": "2027-03-01T00:00:00Z", "2027-03-01T05:00:00+01:00": "2027-03-01T04:00:00Z", "2d": "2026-11-30T01:02:03Z", "90m": "2026-11-28T02:32:03Z",
 	} {
-		if got, err := endOf(text, now); err != nil || stamp(got) != want {
-			t.Errorf("%q: %s, %v", text, stamp(got), err)
+		if got, err := cmdutil.ParseExpiry(text, now); err != nil || output.Time(got) != want {
+			t.Errorf("%q: %s, %v", text, output.Time(got), err)
 		}
 	}
 	for _, text := range []string{"x", "-1h", "0d0", "01.02.2027"} {
-		if got, err := endOf(text, now); err == nil {
+		if got, err := cmdutil.ParseExpiry(text, now); err == nil {
 			t.Errorf("%q is %v", text, got)
 		}
 	}

@@ -16,6 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/client/sources"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -63,7 +66,7 @@ func TestAddFolder(t *testing.T) {
 	f := &fake{upload: accept(nil)}
 	server := f.serve(t, false)
 	r := granary(t, server, world{}, "doc", "add", "handbook", dir, "--concurrency", "1", "--meta", "team=people", "--meta", "note=a=b", "--type", "text/plain")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	golden(t, "doc_add_folder.pipe", r.stdout+"--- stderr\n"+r.stderr)
 	if n := names(f); !slices.Equal(n, []string{"a.md", "noext", "sub/b c.txt", "sub/deep/ü.html"}) {
 		t.Errorf("added %q", n)
@@ -76,15 +79,15 @@ func TestAddFolder(t *testing.T) {
 		}
 	}
 	f.requests = nil
-	wantCode(t, granary(t, server, world{}, "doc", "add", "handbook", dir, "--no-recursive"), ExitOK)
+	wantCode(t, granary(t, server, world{}, "doc", "add", "handbook", dir, "--no-recursive"), cmdutil.ExitOK)
 	if n := names(f); !slices.Equal(n, []string{"a.md", "noext"}) {
 		t.Errorf("not recursive: added %q", n)
 	}
-	if r := granary(t, server, world{}, "doc", "add", "handbook", filepath.Join(dir, ".git", "config")); r.code != ExitOK {
+	if r := granary(t, server, world{}, "doc", "add", "handbook", filepath.Join(dir, ".git", "config")); r.code != cmdutil.ExitOK {
 		t.Errorf("a file named on the command line was not added: %s", r.stderr)
 	}
 	r = granary(t, server, world{}, "doc", "add", "handbook", t.TempDir())
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "no supported files found in")
 }
 
@@ -99,7 +102,7 @@ func TestAddAgainKeepsTheDocument(t *testing.T) {
 	wantContains(t, run().stderr, "2 added, 0 new versions, 0 unchanged, 0 failed")
 	write(t, dir, "b.md", "two, edited")
 	r := run()
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "unchanged    a.md  v1", "new version  b.md  v2")
 	wantContains(t, r.stderr, "0 added, 1 new versions, 1 unchanged, 0 failed")
 }
@@ -137,7 +140,7 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	f := &fake{upload: accept(nil)}
 	server := f.serve(t, false)
 	r := granary(t, server, world{}, "doc", "add", "handbook", "docs/*.md", "missing.md", "no*match", "http://")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "failed       missing.md: stat missing.md: no such file", "failed       no*match: no files match the pattern",
 		"failed       http://: not a valid URL", "granary: 3 of 5 sources were not added", "skipped 1 hidden")
 	if n := names(f); !slices.Equal(n, []string{"docs/a.md", "docs/b.md"}) {
@@ -145,7 +148,7 @@ func TestAddGlobAndFilesGoesOnAfterFailures(t *testing.T) {
 	}
 	f.requests = nil
 	r = granary(t, server, world{}, "doc", "add", "handbook", "./docs/a.md", abs, "docs/../docs/b.md")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stderr, "2 added, 0 new versions, 0 unchanged, 0 failed") // one file named twice is one
 	if n := names(f); !slices.Equal(n, []string{"docs/a.md", "docs/b.md"}) {
 		t.Errorf("added %q", n)
@@ -163,8 +166,8 @@ func TestAddStandardInput(t *testing.T) {
 	}}
 	server := f.serve(t, false)
 	big := strings.Repeat("0123456789abcdef", 150_000) // several messages
-	wantCode(t, granary(t, server, world{stdin: big}, "doc", "add", "handbook", "-", "--name", "notes.md"), ExitOK)
-	wantCode(t, granary(t, server, world{stdin: "x"}, "doc", "add", "handbook", "-", "--id", "notes", "--on-duplicate", "new-version"), ExitOK)
+	wantCode(t, granary(t, server, world{stdin: big}, "doc", "add", "handbook", "-", "--name", "notes.md"), cmdutil.ExitOK)
+	wantCode(t, granary(t, server, world{stdin: "x"}, "doc", "add", "handbook", "-", "--id", "notes", "--on-duplicate", "new-version"), cmdutil.ExitOK)
 	specs := got[*granaryv1.UploadDocumentRequest](f)
 	if s := specs[0].GetSpec(); s.GetDocumentId() != "" || s.GetDisplayName() != "notes.md" {
 		t.Errorf("spec %v", s)
@@ -189,17 +192,17 @@ func TestAddSendsLargeFilesWhole(t *testing.T) {
 		sizes[s.GetDisplayName()] = len(d)
 		return accept(nil)(s, d)
 	}}
-	wantCode(t, granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--concurrency", "1"), ExitOK)
+	wantCode(t, granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--concurrency", "1"), cmdutil.ExitOK)
 	if sizes["big.txt"] != 3_200_000 || sizes["empty.txt"] != 0 || len(sizes) != 2 {
 		t.Errorf("sizes %v", sizes)
 	}
 	huge := filepath.Join(dir, "huge.txt")
 	write(t, dir, "huge.txt", "")
-	if err := os.Truncate(huge, maxUpload+1); err != nil {
+	if err := os.Truncate(huge, settings.MaxFileBytes+1); err != nil {
 		t.Fatal(err)
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", huge)
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "UPLOAD_TOO_LARGE: the file has 536870913 bytes; the maximum is")
 }
 
@@ -212,7 +215,7 @@ func TestAddURL(t *testing.T) {
 	}}
 	const page = "https://me:s3same@example.com/policy.html"
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", page)
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.CreateDocumentRequest](f)[0]
 	if req.GetUrl() != page || !strings.HasPrefix(req.GetSpec().GetDocumentId(), "me-xxxxx-example.com-policy.html-") || strings.Contains(req.GetSpec().String()+r.stdout, "s3same") {
 		t.Errorf("request %v, output %q", req, r.stdout)
@@ -233,7 +236,7 @@ func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
 		watch: watchOf(same, other),
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", "https://example.com/same", "https://example.com/other", "--wait")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "unchanged    https://example.com/same\n", "ready        https://example.com/other\n")
 	wantContains(t, r.stderr, "0 added, 1 new versions, 1 unchanged, 0 failed; 2 processed, 0 not")
 }
@@ -245,7 +248,7 @@ func TestAddJSON(t *testing.T) {
 	write(t, dir, "b.md", "b")
 	f := &fake{upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready), eventOf("b.md-"+hash("b.md"), 1, ready))}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--json", "--wait")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	responses, events := 0, 0
 	for line := range strings.Lines(r.stdout) {
 		if protojson.Unmarshal([]byte(line), &granaryv1.UploadDocumentResponse{}) == nil {
@@ -267,7 +270,7 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 	write(t, dir, "a.md", "a")
 	f := &fake{upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready))}
 	r := granary(t, f.serve(t, false), world{terminal: true, width: 80}, "doc", "add", "handbook", dir, "--wait")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stderr, "] 0/1", "] 1/1", "1 added, 0 new versions, 0 unchanged, 0 failed; 1 processed, 0 not processed\n")
 	if i := strings.LastIndex(r.stderr, "] "); !strings.Contains(r.stderr[i:], "\r\x1b[K") {
 		t.Errorf("the bar stays: %q", r.stderr)
@@ -276,7 +279,7 @@ func TestAddShowsABarOnATerminal(t *testing.T) {
 
 func eventOf(id string, version int64, state granaryv1.DocumentState) *granaryv1.WatchEventsResponse {
 	e := &granaryv1.Event{
-		Revision: 7, Time: at(1), Type: "document." + strings.ToLower(enumText(state)), Document: "knowledgeBases/handbook/documents/" + id, Version: version, State: state,
+		Revision: 7, Time: at(1), Type: "document." + strings.ToLower(output.Enum(state)), Document: "knowledgeBases/handbook/documents/" + id, Version: version, State: state,
 	}
 	if state == failed {
 		e.Error = &granaryv1.DocumentError{Reason: "MALFORMED", Message: "not a PDF", Stage: "parse"}

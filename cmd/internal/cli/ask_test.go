@@ -6,6 +6,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -47,7 +48,7 @@ func TestL3_AskPassesOnWhatIsWishedForAndHowItEnded(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
 	r := granary(t, url, world{}, "ask", "handbook", "broken", "--filter", "page >= 3", "--top", "3", "--style", "brief", "--allow-doubtful")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "It lasts twelve months. [2][1] Enjoy it! (no source)")
 	wantContains(t, r.stderr, "The language model broke off.")
 	q := got[*granaryv1.AskRequest](f)[0]
@@ -55,6 +56,6 @@ func TestL3_AskPassesOnWhatIsWishedForAndHowItEnded(t *testing.T) {
 		t.Errorf("asked %v", q)
 	}
 	r = granary(t, url, world{}, "ask", "handbook", "who?", "--json")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, `{"found":`, `"uncited":true`, `{"end":{"outcome":"ANSWER_OUTCOME_ANSWERED"}}`)
 }

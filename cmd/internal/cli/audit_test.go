@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/journal/trail"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -113,13 +114,13 @@ func TestOutputOfTheAuditCommandsMatchesItsGoldenFiles_I1(t *testing.T) {
 		args []string
 		code int
 	}{
-		"audit_list": {[]string{"list"}, ExitOK}, "audit_list_tenant": {[]string{"list", "--tenant", ""}, ExitOK},
-		"audit_verify": {[]string{"verify"}, ExitOK}, "audit_verify_bad": {[]string{"verify", "--tenant", "acme"}, ExitFailed},
-		"audit_export": {[]string{"export"}, ExitOK}, "audit_checkpoint": {[]string{"checkpoint"}, ExitOK}, "audit_key": {[]string{"key"}, ExitOK},
+		"audit_list": {[]string{"list"}, cmdutil.ExitOK}, "audit_list_tenant": {[]string{"list", "--tenant", ""}, cmdutil.ExitOK},
+		"audit_verify": {[]string{"verify"}, cmdutil.ExitOK}, "audit_verify_bad": {[]string{"verify", "--tenant", "acme"}, cmdutil.ExitFailed},
+		"audit_export": {[]string{"export"}, cmdutil.ExitOK}, "audit_checkpoint": {[]string{"checkpoint"}, cmdutil.ExitOK}, "audit_key": {[]string{"key"}, cmdutil.ExitOK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := auditFake{&fake{answer: auditScript}, wholeReport()}
-			if c.code != ExitOK {
+			if c.code != cmdutil.ExitOK {
 				f.report.Problems = []*granaryv1.AuditProblem{{Chain: "journal/kb/handbook", Sequence: 3, What: "is missing"}}
 			}
 			url := f.serve(t)
@@ -177,16 +178,16 @@ func TestExportIsVerifiedWithoutAServer_I1(t *testing.T) {
 	}
 	nowhere := "http://127.0.0.1:1"
 	r := granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "the audit log is intact", "calls", "last checkpoint")
 	write(bytes.Replace(lines.Bytes(), []byte(`"principal":"ada"`), []byte(`"principal":"eve"`), 1))
 	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key)
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "accesses/n#1 1: hash mismatch: this record")
 	write(lines.Bytes())
 	r = granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", key, "--expect", "2:abcd")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "rolled back")
-	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export), ExitUsage)
-	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", export), ExitFailed)
+	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export), cmdutil.ExitUsage)
+	wantCode(t, granary(t, nowhere, world{}, "audit", "verify", "--from-export", export, "--public-key", export), cmdutil.ExitFailed)
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/cmd/internal/cli/resource"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -124,7 +125,7 @@ func sampleHealth() *granaryv1.ClusterHealth {
 
 func samplePlacement(r *granaryv1.GetPlacementRequest) *granaryv1.Placement {
 	p := &granaryv1.Placement{
-		Tenant: tenantPrefix + shortTenant(r.GetTenant()), KnowledgeBase: r.GetKnowledgeBase(), Partition: 17, PartitionCount: 1021,
+		Tenant: "tenants/" + resource.TenantID(r.GetTenant()), KnowledgeBase: r.GetKnowledgeBase(), Partition: 17, PartitionCount: 1021,
 		Node: "nodes/n2", TableNode: "nodes/n2", ViewVersion: 12, SinceVersion: 9, SinceTime: at(5),
 	}
 	if r.GetKnowledgeBase() != "" {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -42,13 +43,13 @@ func TestOutputOfTheClusterCommandsMatchesItsGoldenFiles_A7(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			url := (&fake{answer: clusterScript}).serve(t, false)
 			pipe := granary(t, url, world{}, append([]string{"cluster"}, args...)...)
-			wantCode(t, pipe, ExitOK)
+			wantCode(t, pipe, cmdutil.ExitOK)
 			if strings.Contains(pipe.stdout, "\x1b") {
 				t.Errorf("a pipe got escape sequences: %q", pipe.stdout)
 			}
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
 			term := granary(t, url, world{terminal: true, width: 100}, append([]string{"cluster"}, args...)...)
-			wantCode(t, term, ExitOK)
+			wantCode(t, term, cmdutil.ExitOK)
 			golden(t, name+".terminal", term.stdout+"--- stderr\n"+term.stderr)
 		})
 	}
@@ -109,7 +110,7 @@ func TestClusterJSONParsesAsTheResponse_A7(t *testing.T) {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
 			args := append(append([]string{"cluster"}, c.args...), "--json")
 			r := granary(t, url, world{}, args...)
-			wantCode(t, r, ExitOK)
+			wantCode(t, r, cmdutil.ExitOK)
 			if strings.Count(r.stdout, "\n") != 1 {
 				t.Errorf("not one line: %q", r.stdout)
 			}
@@ -152,7 +153,7 @@ func TestClusterCommandsSendTheirFlags_A7(t *testing.T) {
 		{[]string{"retry", "knowledgeBases/handbook/documents/a.b", "--tenant", "acme"}, &granaryv1.RetryDeadLetterRequest{Tenant: "acme", Document: "knowledgeBases/handbook/documents/a.b"}},
 	} {
 		f := &fake{answer: clusterScript}
-		wantCode(t, granary(t, f.serve(t, false), world{}, append([]string{"cluster"}, c.args...)...), ExitOK)
+		wantCode(t, granary(t, f.serve(t, false), world{}, append([]string{"cluster"}, c.args...)...), cmdutil.ExitOK)
 		if !proto.Equal(f.requests[0], c.want) {
 			t.Errorf("%v sent %v, want %v", c.args, f.requests[0], c.want)
 		}
@@ -179,7 +180,7 @@ func TestClusterUsageErrors_A7(t *testing.T) {
 		{[]string{"node"}, `did you mean "nodes"`},
 	} {
 		r := granary(t, url, world{}, append([]string{"cluster"}, c.args...)...)
-		wantCode(t, r, ExitUsage)
+		wantCode(t, r, cmdutil.ExitUsage)
 		wantContains(t, r.stderr, c.says)
 	}
 	if len(f.requests) > 0 {
@@ -194,19 +195,19 @@ func TestHealthFailsUnlessAllIsWell_A7(t *testing.T) {
 	}}
 	url := f.serve(t, false)
 	r := granary(t, url, world{}, "cluster", "health")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	golden(t, "cluster_health_bad.pipe", r.stdout+"--- stderr\n"+r.stderr)
 	r = granary(t, url, world{terminal: true, width: 100}, "cluster", "health")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	golden(t, "cluster_health_bad.terminal", r.stdout+"--- stderr\n"+r.stderr)
 	r = granary(t, url, world{}, "cluster", "health", "--json")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	if err := protojson.Unmarshal([]byte(r.stdout), &granaryv1.GetClusterHealthResponse{}); err != nil {
 		t.Errorf("%v in %q", err, r.stdout)
 	}
 	for _, state := range []granaryv1.HealthState{granaryv1.HealthState_HEALTH_STATE_DEGRADED, granaryv1.HealthState_HEALTH_STATE_UNSPECIFIED} {
 		health = &granaryv1.ClusterHealth{State: state}
-		wantCode(t, granary(t, url, world{}, "cluster", "health"), ExitFailed)
+		wantCode(t, granary(t, url, world{}, "cluster", "health"), cmdutil.ExitFailed)
 	}
 }
 
@@ -225,7 +226,7 @@ func TestEmptyClusterListsSaySo_A7(t *testing.T) {
 	url := f.serve(t, false)
 	for command, says := range map[string]string{"activations": "no activations", "dead-letters": "no dead letters", "advise": "no recommendations", "rebalance": "nothing to move"} {
 		r := granary(t, url, world{}, "cluster", command)
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		if r.stdout != "" || !strings.Contains(r.stderr, says) {
 			t.Errorf("%s: %q %q", command, r.stdout, r.stderr)
 		}
@@ -239,13 +240,13 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "dev-token", "s3cret-tenant\n")
 	none := map[string]string{"GRANARY_OPERATOR_TOKEN": ""}
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "nodes", "--data", dir), ExitOK) // the fake lets all pass
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "--data", dir), ExitUsage)
+	wantCode(t, granary(t, url, world{env: none}, "cluster", "nodes", "--data", dir), cmdutil.ExitOK) // the fake lets all pass
+	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "--data", dir), cmdutil.ExitUsage)
 	write(t, dir, "dev-operator-token", "s3cret-dev\n")
-	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "kb/handbook", "--data", dir), ExitOK)
-	wantCode(t, granary(t, url, world{}, "cluster", "view", "--data", dir), ExitOK)
-	wantCode(t, granary(t, url, world{}, "cluster", "view", "--token-file", filepath.Join(dir, "dev-operator-token")), ExitOK)
-	wantCode(t, granary(t, url, world{}, "cluster", "placement", "--token-file", filepath.Join(dir, "dev-operator-token")), ExitUsage)
+	wantCode(t, granary(t, url, world{env: none}, "cluster", "placement", "kb/handbook", "--data", dir), cmdutil.ExitOK)
+	wantCode(t, granary(t, url, world{}, "cluster", "view", "--data", dir), cmdutil.ExitOK)
+	wantCode(t, granary(t, url, world{}, "cluster", "view", "--token-file", filepath.Join(dir, "dev-operator-token")), cmdutil.ExitOK)
+	wantCode(t, granary(t, url, world{}, "cluster", "placement", "--token-file", filepath.Join(dir, "dev-operator-token")), cmdutil.ExitUsage)
 	if got := strings.Join(f.headers, ","); got != ",,Bearer s3cret-dev,Bearer s3cret-operator,Bearer s3cret-dev" {
 		t.Errorf("sent %q", got)
 	}
@@ -256,13 +257,13 @@ func TestTheOperatorsTokenIsFoundAndNoOtherSent_B1_A7(t *testing.T) {
 		return nil, rpcError(t, connect.CodeUnauthenticated, "UNAUTHENTICATED", "who are you", 0)
 	}
 	r := granary(t, url, world{env: none}, "cluster", "view", "--data", t.TempDir())
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "UNAUTHENTICATED", "no token was sent: GRANARY_OPERATOR_TOKEN is not set and there is no file", "dev-operator-token")
 	f.answer = func(proto.Message) (proto.Message, error) {
 		return nil, rpcError(t, connect.CodeFailedPrecondition, "CLUSTER_SINGLE_NODE", "This server is no member of a cluster.", 0)
 	}
 	r = granary(t, url, world{}, "cluster", "nodes")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: CLUSTER_SINGLE_NODE: This server is no member of a cluster.")
 }
 
@@ -318,20 +319,20 @@ func TestDrainWaitFollowsTheNodeUntilItHasLeft_A7(t *testing.T) {
 		code int
 		says []string
 	}{
-		"leaves": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 300), n2("n2#b", drains, 300), n2("n2#b", drains, 20), n2("n2#b", left, 0)}}, ExitOK,
+		"leaves": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 300), n2("n2#b", drains, 300), n2("n2#b", drains, 20), n2("n2#b", left, 0)}}, cmdutil.ExitOK,
 			[]string{"n2: DRAINING, 300 partitions", "n2: DRAINING, 20 partitions", "n2 has left"}},
-		"known to gossip only": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", absent, 0)}}, ExitOK, []string{"n2 has left"}},
-		"forgotten":            {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), nil}}, ExitOK, []string{"n2 has left"}},
-		"came back as another": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#c", live, 9)}}, ExitOK, []string{"n2 has left"}},
-		"had left":             {&draining{states: []*granaryv1.Node{n2("n2#b", left, 0)}}, ExitOK, []string{"n2 has left"}},
-		"dies":                 {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", dead, 0)}}, ExitFailed, []string{"n2 died before the drain finished"}},
-		"waits for others": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}, begin: []error{moving, moving}}, ExitOK,
+		"known to gossip only": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", absent, 0)}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"forgotten":            {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), nil}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"came back as another": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#c", live, 9)}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"had left":             {&draining{states: []*granaryv1.Node{n2("n2#b", left, 0)}}, cmdutil.ExitOK, []string{"n2 has left"}},
+		"dies":                 {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", dead, 0)}}, cmdutil.ExitFailed, []string{"n2 died before the drain finished"}},
+		"waits for others": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}, begin: []error{moving, moving}}, cmdutil.ExitOK,
 			[]string{"waiting for another membership change", "n2 has left"}},
-		"is not there": {&draining{states: []*granaryv1.Node{nil}}, ExitFailed, []string{"NODE_NOT_FOUND: no such node: n2"}},
+		"is not there": {&draining{states: []*granaryv1.Node{nil}}, cmdutil.ExitFailed, []string{"NODE_NOT_FOUND: no such node: n2"}},
 		"is refused": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1)}, begin: []error{rpcError(t, connect.CodeFailedPrecondition, "NODE_STATE", "the last node", 0)}},
-			ExitFailed, []string{"NODE_STATE: the last node"}},
+			cmdutil.ExitFailed, []string{"NODE_STATE: the last node"}},
 		"the connection breaks": {&draining{states: []*granaryv1.Node{n2("n2#b", live, 1)}, fail: rpcError(t, connect.CodeInternal, "INTERNAL", "broken", 0)},
-			ExitFailed, []string{"INTERNAL: broken"}},
+			cmdutil.ExitFailed, []string{"INTERNAL: broken"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := granary(t, (&fake{answer: c.d.answer}).serve(t, false), world{}, "cluster", "drain", "n2", "--wait")
@@ -350,9 +351,9 @@ func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 	d := &draining{states: []*granaryv1.Node{self, self}, fail: rpcError(t, connect.CodeUnavailable, "UNAVAILABLE", "shutting down", 20*time.Second)}
 	var sleeps []time.Duration
 	r := granary(t, (&fake{answer: d.answer}).serve(t, false), world{sleeps: &sleeps}, "cluster", "drain", "n2", "--wait")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "n2 was serving this command and stopped responding", "last seen: n2: DRAINING, 5 partitions")
-	if len(sleeps) < 2 || sleeps[0] != drainPoll || sleeps[len(sleeps)-1] != 20*time.Second {
+	if len(sleeps) < 2 || sleeps[0] != 500*time.Millisecond || sleeps[len(sleeps)-1] != 20*time.Second {
 		t.Errorf("pauses %v", sleeps)
 	}
 }
@@ -360,7 +361,7 @@ func TestDrainWaitOfTheNodeThatAnswersSaysWhatItSawLast_A7(t *testing.T) {
 func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
 	d := &draining{states: []*granaryv1.Node{n2("n2#b", live, 1), n2("n2#b", left, 0)}}
 	r := granary(t, (&fake{answer: d.answer}).serve(t, false), world{}, "cluster", "drain", "n2", "--wait", "--json")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	var node granaryv1.Node
 	if err := protojson.Unmarshal([]byte(r.stdout), &node); err != nil || node.GetState() != left || node.GetId() != "n2#b" {
 		t.Errorf("%v in %q", err, r.stdout)
@@ -371,10 +372,10 @@ func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
 func TestWhatDidNotDropItsCacheIsNamed_D2(t *testing.T) {
 	url := (&fake{answer: clusterScript}).serve(t, false)
 	r := granary(t, url, world{}, "cluster", "cache", "invalidate", "questions")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "invalidated on 2 nodes and in Redis; 12 entries were in memory")
 	r = granary(t, url, world{}, "cluster", "cache", "invalidate", "--tenant", "away")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "invalidated on n1;")
 	wantContains(t, r.stderr, "cache not invalidated on n2, Redis: unreachable")
 }
@@ -388,7 +389,7 @@ func TestAnUpgradeIsTold_H3(t *testing.T) {
 		"until 2027-01-02T03:04:05Z": {FinishTime: until},
 	} {
 		f := &fake{answer: func(proto.Message) (proto.Message, error) { return r, nil }}
-		if got := granary(t, f.serve(t, false), world{}, "cluster", "upgrade"); got.code != ExitOK || !strings.Contains(got.stdout, says) {
+		if got := granary(t, f.serve(t, false), world{}, "cluster", "upgrade"); got.code != cmdutil.ExitOK || !strings.Contains(got.stdout, says) {
 			t.Errorf("%v: %d %q %q", r, got.code, got.stdout, got.stderr)
 		}
 	}

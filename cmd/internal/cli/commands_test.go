@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -240,13 +241,13 @@ func TestOutputOfEveryCommandMatchesItsGoldenFiles(t *testing.T) {
 			f := &fake{answer: script}
 			url := f.serve(t, false)
 			pipe := granary(t, url, world{}, args...)
-			wantCode(t, pipe, ExitOK)
+			wantCode(t, pipe, cmdutil.ExitOK)
 			if strings.Contains(strings.ReplaceAll(pipe.stdout, "\x1b]two", ""), "\x1b") {
 				t.Errorf("a pipe got escape sequences: %q", pipe.stdout)
 			}
 			golden(t, name+".pipe", pipe.stdout+"--- stderr\n"+pipe.stderr)
 			term := granary(t, url, world{terminal: true, width: 100}, args...)
-			wantCode(t, term, ExitOK)
+			wantCode(t, term, cmdutil.ExitOK)
 			golden(t, name+".terminal", term.stdout+"--- stderr\n"+term.stderr)
 		})
 	}
@@ -307,7 +308,7 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 	for _, c := range cases {
 		t.Run(strings.Join(c.args[:2], " "), func(t *testing.T) {
 			r := granary(t, url, world{}, append(c.args, "--json")...)
-			wantCode(t, r, ExitOK)
+			wantCode(t, r, cmdutil.ExitOK)
 			if strings.Count(r.stdout, "\n") != 1 {
 				t.Errorf("not one line: %q", r.stdout)
 			}
@@ -326,7 +327,7 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 
 func TestVersionJSON(t *testing.T) {
 	r := granary(t, "", world{}, "version", "--json")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	var v version
 	if err := json.Unmarshal([]byte(r.stdout), &v); err != nil {
 		t.Fatal(err)
@@ -366,7 +367,7 @@ func TestUpdateBuildsTheFieldMask(t *testing.T) {
 	f := &fake{answer: script}
 	r := granary(t, f.serve(t, false), world{}, "kb", "update", "handbook", "--description", "", "--top", "20", "--mode", "KEYWORD",
 		"--fusion", "reciprocal-rank", "--unset", "target-words", "--unset", "display_name,config.embedding", "--unset", "retrieval.candidates")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.UpdateKnowledgeBaseRequest](f)[0]
 	mask := strings.Join(req.GetUpdateMask().GetPaths(), " ")
 	want := "description config.retrieval.top_n config.retrieval.mode config.retrieval.fusion config.chunking.target_words display_name config.embedding config.retrieval.candidates"
@@ -386,7 +387,7 @@ func TestUpdateBuildsTheFieldMask(t *testing.T) {
 func TestTenantConfigIsReadChangedAndWrittenUnderItsEtag(t *testing.T) {
 	f := &fake{answer: script}
 	r := granary(t, f.serve(t, false), world{}, "tenant", "config", "--set", "chunking.target_words=90", "--set", "embedding.model=m=1")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	req := got[*granaryv1.UpdateTenantConfigRequest](f)[0]
 	c := req.GetDefaultConfig()
 	if req.GetEtag() != "t4" || c.GetChunking().GetTargetWords() != 90 || c.GetRetrieval().GetTopN() != 20 || c.GetEmbedding().GetModel() != "m=1" {
@@ -398,10 +399,10 @@ func TestTenantConfigIsReadChangedAndWrittenUnderItsEtag(t *testing.T) {
 func TestSearchSendsItsFlags(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
-	wantCode(t, granary(t, url, world{}, "search", "knowledgeBases/handbook", "two", "words"), ExitOK)
+	wantCode(t, granary(t, url, world{}, "search", "knowledgeBases/handbook", "two", "words"), cmdutil.ExitOK)
 	wantCode(t, granary(t, url, world{}, "search", "handbook", "q", "--mode", "vector", "--top", "3", "--filter", "page >= 3", "--explain",
 		"--min-revision", "17", "--language", "de", "--keyword-weight", "0.25", "--allow-stale", "--neighbours", "2",
-		"--diversity", "0.75"), ExitOK)
+		"--diversity", "0.75"), cmdutil.ExitOK)
 	reqs := got[*granaryv1.SearchRequest](f)
 	if !proto.Equal(reqs[0], &granaryv1.SearchRequest{KnowledgeBase: "knowledgeBases/handbook", Query: "two words"}) {
 		t.Errorf("got %v", reqs[0])
@@ -422,7 +423,7 @@ func TestSearchReportsCorrectedTypos_K3(t *testing.T) {
 		return &granaryv1.SearchResponse{Corrections: []*granaryv1.Correction{{Original: "pasword", Corrected: "password"}}, Hits: sampleAnswer().GetHits()}, nil
 	}}
 	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "pasword")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	if want := "note: corrected \"pasword\" to \"password\"; use --typo-tolerance=false to search as typed\n"; r.stderr != want {
 		t.Errorf("stderr %q, want %q", r.stderr, want)
 	}
@@ -434,7 +435,7 @@ func TestAnswersSayWhenNothingSeemsToAnswer_C5(t *testing.T) {
 		return &granaryv1.SearchResponse{Doubtful: true, Hits: sampleAnswer().GetHits()}, nil
 	}}
 	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "capital of Australia")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	if want := "note: low confidence: these are the closest matches, but none appears to answer the query\n"; r.stderr != want {
 		t.Errorf("stderr %q, want %q", r.stderr, want)
 	}
@@ -452,7 +453,7 @@ func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
 		return reply, err
 	}}
 	r := granary(t, f.serve(t, false), world{}, "search", "handbook", "q", "--allow-stale")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	for _, want := range []string{"note: the hits have no text\n", "note: stale results as of revision 78; newer changes may be missing\n",
 		"note: documents are still being processed: 2 not searchable yet, 5 by keyword search only\n"} {
 		if !strings.Contains(r.stderr, want) {
@@ -464,12 +465,12 @@ func TestAnswersSayWhatTheyLack_K5(t *testing.T) {
 func TestDocListSendsStates(t *testing.T) {
 	f := &fake{answer: script}
 	url := f.serve(t, false)
-	wantCode(t, granary(t, url, world{}, "doc", "list", "handbook", "--state", "failed", "--state", "DOCUMENT_STATE_EMBEDDING,ready-empty"), ExitOK)
+	wantCode(t, granary(t, url, world{}, "doc", "list", "handbook", "--state", "failed", "--state", "DOCUMENT_STATE_EMBEDDING,ready-empty"), cmdutil.ExitOK)
 	if s := got[*granaryv1.ListDocumentsRequest](f)[0].GetStates(); len(s) != 3 || s[0] != failed || s[1] != embedding {
 		t.Errorf("states %v", s)
 	}
 	r := granary(t, url, world{}, "doc", "list", "handbook", "--state", "broken")
-	wantCode(t, r, ExitUsage)
+	wantCode(t, r, cmdutil.ExitUsage)
 	wantContains(t, r.stderr, `"broken" is not one of queued`)
 }
 
@@ -482,7 +483,7 @@ func TestDocDeleteGoesOnAfterAFailure(t *testing.T) {
 		return &emptypb.Empty{}, nil
 	}}
 	r := granary(t, f.serve(t, false), world{}, "doc", "delete", "handbook", "a", "b")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stdout, "deleted b")
 	wantContains(t, r.stderr, "failed a: DOCUMENT_NOT_FOUND: no such document", "1 of 2 documents")
 }
@@ -494,6 +495,6 @@ func TestQueuedDocumentNamesBothCausesOfItsWait_B4(t *testing.T) {
 			State: granaryv1.DocumentState_DOCUMENT_STATE_QUEUED, WaitReason: "CONCURRENCY_LIMIT"}}, nil
 	}}
 	r := granary(t, f.serve(t, false), world{}, "doc", "get", "handbook", "a")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "CONCURRENCY_LIMIT", "the node is at capacity", "concurrency limit", "granary usage")
 }

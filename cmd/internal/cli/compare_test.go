@@ -8,6 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -29,7 +32,7 @@ func TestCompareTellsWhatGotBetterAndWorse_N3(t *testing.T) {
 			res.FallbackUsed = "keyword_search"
 		}
 		for text := range strings.FieldsSeq(hits[r.GetQuery()][side]) {
-			res.Hits = append(res.Hits, &granaryv1.Hit{Document: docName("hall", text), Text: text})
+			res.Hits = append(res.Hits, &granaryv1.Hit{Document: resource.DocName("hall", text), Text: text})
 		}
 		return res, nil
 	}}
@@ -39,12 +42,12 @@ func TestCompareTellsWhatGotBetterAndWorse_N3(t *testing.T) {
 	}
 	args := []string{"kb", "compare", "hall", "7,mode=keyword", "--top", "3", "--questions", file}
 	r := granary(t, server, world{}, args...)
-	wantCode(t, r, ExitOK)
-	wantContains(t, oneLine(r.stdout), "worse 1 2 right other fell", "worse 1 - right other went", "better 2 1 other right rose", "better - 2 - other came",
+	wantCode(t, r, cmdutil.ExitOK)
+	wantContains(t, output.OneLine(r.stdout), "worse 1 2 right other fell", "worse 1 - right other went", "better 2 1 other right rose", "better - 2 - other came",
 		"7: 2 worse, 2 better, 1 changed, 1 unsure, 1 same", "mean reciprocal rank 0.700 → 0.600")
-	wantCode(t, granary(t, server, world{}, append(args, "--fail-if-worse")...), ExitFailed)
+	wantCode(t, granary(t, server, world{}, append(args, "--fail-if-worse")...), cmdutil.ExitFailed)
 	for _, side := range []string{"yesterday", "0", "generation=", "model=other", "mode=fast", "speed=1"} {
-		wantCode(t, granary(t, server, world{}, "kb", "compare", "hall", side), ExitUsage)
+		wantCode(t, granary(t, server, world{}, "kb", "compare", "hall", side), cmdutil.ExitUsage)
 	}
 }
 
@@ -56,6 +59,6 @@ func TestARestoreErasesOnlyWhenConfirmed_N3(t *testing.T) {
 		return &granaryv1.RestoreKnowledgeBaseResponse{}, nil
 	}}
 	server := f.serve(t, false)
-	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer"), ExitUsage)
-	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer", "--dry-run"), ExitOK)
+	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer"), cmdutil.ExitUsage)
+	wantCode(t, granary(t, server, world{}, "kb", "restore", "hall", "7", "--delete-newer", "--dry-run"), cmdutil.ExitOK)
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -25,11 +28,11 @@ func flagValues() map[string][]string {
 		"keep-from":    {"creation", "last-version"},
 		"log-format":   {"text", "json"},
 		"log-level":    {"debug", "info", "warn", "error"},
-		"on-duplicate": enumValues(granaryv1.OnDuplicate(0).Descriptor()),
+		"on-duplicate": cmdutil.EnumValues(granaryv1.OnDuplicate(0).Descriptor()),
 		"role":         roleNames(),
 		"roles":        {"gateway", "host"},
-		"says":         enumValues(granaryv1.FeedbackKind(0).Descriptor()),
-		"state":        enumValues(granaryv1.DocumentState(0).Descriptor()),
+		"says":         cmdutil.EnumValues(granaryv1.FeedbackKind(0).Descriptor()),
+		"state":        cmdutil.EnumValues(granaryv1.DocumentState(0).Descriptor()),
 		"tier":         {"starter", "professional", "enterprise", "unlimited"},
 		"vectors":      {"embedded", "qdrant"},
 	}
@@ -37,23 +40,12 @@ func flagValues() map[string][]string {
 
 func roleNames() []string { return []string{"viewer", "editor", "admin"} }
 
-// enumValues are an enum's names as flags take them.
-func enumValues(enum protoreflect.EnumDescriptor) []string {
-	var names []string
-	for i := range enum.Values().Len() {
-		if n := enum.Values().Get(i).Number(); n != 0 {
-			names = append(names, flagName(shortEnum(enum, n)))
-		}
-	}
-	return names
-}
-
 // flagCompletions returns the shell completions of flags, by flag name.
-func (a *app) flagCompletions() map[string]cobra.CompletionFunc {
-	flags := map[string]cobra.CompletionFunc{"kb": a.offer("KB"), "workspace": a.offer("WORKSPACE"), "tenant": a.offer("TENANT")}
-	for _, s := range settingFlags() {
-		if _, field, err := locate((&granaryv1.Config{}).ProtoReflect(), s.path, false); err == nil && field.Kind() == protoreflect.EnumKind {
-			flags[s.flag] = cobra.FixedCompletions(enumValues(field.Enum()), cobra.ShellCompDirectiveNoFileComp)
+func flagCompletions(a *cmdutil.App) map[string]cobra.CompletionFunc {
+	flags := map[string]cobra.CompletionFunc{"kb": completeNames(a, "KB"), "workspace": completeNames(a, "WORKSPACE"), "tenant": completeNames(a, "TENANT")}
+	for _, s := range cmdutil.SettingFlags() {
+		if _, field, err := cmdutil.LocateSetting((&granaryv1.Config{}).ProtoReflect(), s.Path, false); err == nil && field.Kind() == protoreflect.EnumKind {
+			flags[s.Flag] = cobra.FixedCompletions(cmdutil.EnumValues(field.Enum()), cobra.ShellCompDirectiveNoFileComp)
 		}
 	}
 	for flag, values := range flagValues() {
@@ -64,9 +56,9 @@ func (a *app) flagCompletions() map[string]cobra.CompletionFunc {
 
 // registerCompletions adds shell completion to the arguments and flags of cmd and its subcommands. It matches
 // them by name, so that a new command has it too.
-func (a *app) registerCompletions(cmd *cobra.Command, flags map[string]cobra.CompletionFunc) {
+func registerCompletions(a *cmdutil.App, cmd *cobra.Command, flags map[string]cobra.CompletionFunc) {
 	for _, sub := range cmd.Commands() {
-		a.registerCompletions(sub, flags)
+		registerCompletions(a, sub, flags)
 	}
 	for flag, complete := range flags {
 		if cmd.Flags().Lookup(flag) != nil || cmd.PersistentFlags().Lookup(flag) != nil {
@@ -74,12 +66,14 @@ func (a *app) registerCompletions(cmd *cobra.Command, flags map[string]cobra.Com
 		}
 	}
 	if cmd.ValidArgsFunction == nil && !cmd.HasSubCommands() {
-		cmd.ValidArgsFunction = a.argument
+		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			return completeArgument(a, cmd, args, typed)
+		}
 	}
 }
 
-// argument offers values for the next argument by its name in the command's usage.
-func (a *app) argument(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+// completeArgument offers values for the next argument by its name in the command's usage.
+func completeArgument(a *cmdutil.App, cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	names := strings.Fields(cmd.Use)[1:]
 	if len(names) == 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -101,16 +95,16 @@ func (a *app) argument(cmd *cobra.Command, args []string, typed string) ([]strin
 	case "ROLE":
 		return roleNames(), cobra.ShellCompDirectiveNoFileComp
 	case "SERVER":
-		return a.loggedIn(), cobra.ShellCompDirectiveNoFileComp
+		return loggedIn(a), cobra.ShellCompDirectiveNoFileComp
 	case "FILE":
 		return nil, cobra.ShellCompDirectiveDefault
 	}
-	return a.offer(name)(cmd, args, typed)
+	return completeNames(a, name)(cmd, args, typed)
 }
 
 // loggedIn are the servers of the logins.
-func (a *app) loggedIn() []string {
-	known, err := a.logins()
+func loggedIn(a *cmdutil.App) []string {
+	known, err := a.Logins()
 	if err != nil {
 		return nil
 	}
@@ -118,30 +112,30 @@ func (a *app) loggedIn() []string {
 }
 
 // lister reads names from the server, each with what people call it behind a tab.
-type lister func(ctx context.Context, s *session, args []string) ([]string, error)
+type lister func(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error)
 
 // listerOf tells how names of a kind of argument are read, and with which credential; nil: not at all.
-func listerOf(kind string) (lister, credential) {
+func listerOf(kind string) (lister, cmdutil.Credential) {
 	if list := map[string]lister{"TENANT": tenantNames, "NODE": nodeNames}[kind]; list != nil {
-		return list, operatorCredential()
+		return list, cmdutil.OperatorCredential()
 	}
 	return map[string]lister{"KB": kbNames, "DOC": docNames, "DRAFT": draftNames, "SITE": siteNames, "CONNECTOR": connectorNames,
-		"WORKSPACE": workspaceNames, "KEY": keyIDs, "WEBHOOK": webhookIDs}[kind], tenantCredential()
+		"WORKSPACE": workspaceNames, "KEY": keyIDs, "WEBHOOK": webhookIDs}[kind], cmdutil.TenantCredential()
 }
 
-// offer asks the server for names. Without an answer it offers none and says nothing.
-func (a *app) offer(kind string) cobra.CompletionFunc {
+// completeNames asks the server for names. Without an answer it offers none and says nothing.
+func completeNames(a *cmdutil.App, kind string) cobra.CompletionFunc {
 	list, from := listerOf(kind)
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if list == nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		s, err := a.connect(from)
+		s, err := a.Connect(from)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		defer s.transport.close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.env.completeTime, completeTime))
+		defer s.Transport.Close()
+		ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(a.Env.CompletionTimeout, completeTime))
 		defer cancel()
 		names, err := list(ctx, s, args)
 		if err != nil {
@@ -155,55 +149,65 @@ func (a *app) offer(kind string) cobra.CompletionFunc {
 	}
 }
 
-func kbNames(ctx context.Context, s *session, _ []string) ([]string, error) {
-	res, err := call(ctx, s, s.kbs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: listPage})
+func kbNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.KBs.ListKnowledgeBases, &granaryv1.ListKnowledgeBasesRequest{PageSize: cmdutil.PageSize})
 	return completions(res.GetKnowledgeBases(), (*granaryv1.KnowledgeBase).GetDisplayName), err
 }
 
 // docNames lists the first documents of the knowledge base named before: a shell shows no more.
-func docNames(ctx context.Context, s *session, args []string) ([]string, error) {
-	res, err := call(ctx, s, s.docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: kbName(args[0]), PageSize: listPage})
+func docNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Docs.ListDocuments, &granaryv1.ListDocumentsRequest{Parent: resource.KBName(args[0]), PageSize: cmdutil.PageSize})
 	return completions(res.GetDocuments(), (*granaryv1.Document).GetDisplayName), err
 }
 
-func siteNames(ctx context.Context, s *session, args []string) ([]string, error) {
-	res, err := call(ctx, s, s.sites.ListSites, &granaryv1.ListSitesRequest{Parent: kbName(args[0])})
+func siteNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Sites.ListSites, &granaryv1.ListSitesRequest{Parent: resource.KBName(args[0])})
 	return completions(res.GetSites(), (*granaryv1.Site).GetAddress), err
 }
 
-func workspaceNames(ctx context.Context, s *session, _ []string) ([]string, error) {
-	res, err := call(ctx, s, s.access.ListWorkspaces, &granaryv1.ListWorkspacesRequest{PageSize: listPage})
+func workspaceNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Access.ListWorkspaces, &granaryv1.ListWorkspacesRequest{PageSize: cmdutil.PageSize})
 	return completions(res.GetWorkspaces(), (*granaryv1.Workspace).GetDisplayName), err
 }
 
-func keyIDs(ctx context.Context, s *session, _ []string) ([]string, error) {
-	res, err := call(ctx, s, s.access.ListApiKeys, &granaryv1.ListApiKeysRequest{PageSize: listPage})
+func keyIDs(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Access.ListApiKeys, &granaryv1.ListApiKeysRequest{PageSize: cmdutil.PageSize})
 	return completions(res.GetApiKeys(), (*granaryv1.ApiKey).GetDisplayName), err
 }
 
-func webhookIDs(ctx context.Context, s *session, _ []string) ([]string, error) {
-	res, err := call(ctx, s, s.hooks.ListWebhooks, &granaryv1.ListWebhooksRequest{})
+func webhookIDs(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Webhooks.ListWebhooks, &granaryv1.ListWebhooksRequest{})
 	return completions(res.GetWebhooks(), func(w *granaryv1.Webhook) string { return cmp.Or(w.GetDisplayName(), w.GetUrl()) }), err
 }
 
-func tenantNames(ctx context.Context, s *session, _ []string) ([]string, error) {
-	res, err := call(ctx, s, s.admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: listPage})
+func tenantNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Admin.ListTenants, &granaryv1.ListTenantsRequest{PageSize: cmdutil.PageSize})
 	return completions(res.GetTenants(), (*granaryv1.Tenant).GetDisplayName), err
 }
 
-func nodeNames(ctx context.Context, s *session, _ []string) ([]string, error) {
-	res, err := call(ctx, s, s.cluster.ListNodes, &granaryv1.ListNodesRequest{PageSize: listPage})
+func nodeNames(ctx context.Context, s *cmdutil.Session, _ []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Cluster.ListNodes, &granaryv1.ListNodesRequest{PageSize: cmdutil.PageSize})
 	return completions(res.GetNodes(), func(*granaryv1.Node) string { return "" }), err
 }
 
 // completions returns the id of each resource, with its description after a tab.
 func completions[R interface{ GetName() string }](resources []R, describe func(R) string) (ids []string) {
 	for _, r := range resources {
-		id := lastSegment(r.GetName())
-		if text := oneLine(describe(r)); text != "" && text != id {
+		id := resource.LastSegment(r.GetName())
+		if text := output.OneLine(describe(r)); text != "" && text != id {
 			id += "\t" + text
 		}
 		ids = append(ids, id)
 	}
 	return ids
+}
+
+func connectorNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Connectors.ListConnectors, &granaryv1.ListConnectorsRequest{Parent: resource.KBName(args[0])})
+	return completions(res.GetConnectors(), (*granaryv1.Connector).GetType), err
+}
+
+func draftNames(ctx context.Context, s *cmdutil.Session, args []string) ([]string, error) {
+	res, err := cmdutil.Call(ctx, s, s.Drafts.ListDrafts, &granaryv1.ListDraftsRequest{Parent: resource.KBName(args[0])})
+	return completions(res.GetDrafts(), (*granaryv1.Draft).GetDisplayName), err
 }

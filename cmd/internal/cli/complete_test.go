@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -17,7 +18,7 @@ import (
 func offered(t *testing.T, url string, args ...string) []string {
 	t.Helper()
 	r := granary(t, url, world{}, append([]string{"__complete"}, args...)...)
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
 	return lines[:len(lines)-1] // the last is for the shell
 }
@@ -97,7 +98,7 @@ func TestCompletionLeavesFilesToTheShell(t *testing.T) {
 
 func TestCompletionIsSilentWithoutAServer(t *testing.T) {
 	r := granary(t, "http://127.0.0.1:1", world{}, "__complete", "search", "")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	if r.stdout != ":4\n" {
 		t.Errorf("offers %q", r.stdout)
 	}
@@ -122,7 +123,7 @@ func TestFlagsWithAFewValuesAreCompleted(t *testing.T) {
 			}
 		})
 	}
-	walk(Root(Env{}))
+	walk(Root(cmdutil.Env{}))
 	if found < 10 {
 		t.Errorf("only %d flags list values", found)
 	}

@@ -2,14 +2,16 @@
 // to a running server over its public API. It has no authority of its own: the
 // server decides, this package asks, retries what is safe and prints.
 //
+// This package builds the command tree. Each noun has its own package, over cmdutil, output and resource.
+//
 // # Where it connects
 //
-// The server is --server, else GRANARY_SERVER, else [DefaultServer]. The token
+// The server is --server, else GRANARY_SERVER, else [cmdutil.DefaultServer]. The token
 // is the content of --token-file, else GRANARY_TOKEN, else the content of
-// [DevTokenFile] in the data directory (--data, else [DefaultDataDir]), which
+// [cmdutil.DevTokenFile] in the data directory (--data, else [cmdutil.DefaultDataDir]), which
 // `granary serve --dev` writes. `granary cluster`, and what `granary tenant` does to
 // any tenant, speak as an operator: their token
-// is that of --token-file, GRANARY_OPERATOR_TOKEN or [DevOperatorTokenFile], and no
+// is that of --token-file, GRANARY_OPERATOR_TOKEN or [cmdutil.DevOperatorTokenFile], and no
 // other is ever sent. A token is never printed.
 //
 // # What it prints

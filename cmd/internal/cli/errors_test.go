@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/login"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -56,7 +57,7 @@ func TestUsageErrorsExitTwo(t *testing.T) {
 	url := f.serve(t, false)
 	for want, args := range cases {
 		r := granary(t, url, world{}, args...)
-		if r.code != ExitUsage {
+		if r.code != cmdutil.ExitUsage {
 			t.Errorf("%v: exit code %d\n%s", args, r.code, r.stderr)
 		}
 		lines := strings.Split(strings.TrimSpace(r.stderr), "\n")
@@ -79,7 +80,7 @@ func TestServerErrorsAreReadable(t *testing.T) {
 			&errdetails.QuotaFailure{Violations: []*errdetails.QuotaFailure_Violation{{Subject: "api_calls", Description: "1000 an hour"}}})
 	}}
 	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	want := "granary: CONFIG_INVALID: wrong[2J settings\n  config.chunking.max_words: below target_words\n" +
 		"  quota api_calls: 1000 an hour\n  try again in 1.5s\n"
 	if r.stderr != want {
@@ -91,7 +92,7 @@ func TestServerErrorsAreReadable(t *testing.T) {
 func TestServerErrorWithoutDetailsShowsItsCode(t *testing.T) {
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { return nil, connect.NewError(connect.CodeNotFound, "") }}
 	r := granary(t, f.serve(t, false), world{}, "kb", "get", "handbook")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	if r.stderr != "granary: NOT_FOUND: the server returned no error message\n" {
 		t.Errorf("got %q", r.stderr)
 	}
@@ -114,7 +115,7 @@ func TestUnreachableServerSaysWhatToDo(t *testing.T) {
 	} {
 		var sleeps []time.Duration
 		r := granary(t, url, world{sleeps: &sleeps}, args...)
-		wantCode(t, r, ExitFailed)
+		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: cannot reach http://user:xxxxx@127.0.0.1:", "(`granary serve --dev` starts a local one)\n", "connection refused")
 		if len(sleeps) > 0 || strings.Contains(r.stderr, "pa55") {
 			t.Errorf("%v: pauses %v, stderr %q", args, sleeps, r.stderr)
@@ -141,7 +142,7 @@ func TestUnauthenticatedSaysWhereTheTokenWasLookedFor(t *testing.T) {
 	write(t, dir, "mine", " s3cret-mine ")
 	r = granary(t, url, world{}, "kb", "list", "--token-file", filepath.Join(dir, "mine"))
 	wantContains(t, r.stderr, "(--token-file)")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 
 	f.mu.Lock()
 	sent := strings.Join(f.headers, ",")
@@ -152,7 +153,7 @@ func TestUnauthenticatedSaysWhereTheTokenWasLookedFor(t *testing.T) {
 	write(t, dir, "empty", "\n")
 	for _, file := range []string{"missing", "empty"} {
 		r = granary(t, url, world{}, "kb", "list", "--token-file", filepath.Join(dir, file))
-		wantCode(t, r, ExitFailed)
+		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: cannot read the token", file)
 	}
 }
@@ -170,7 +171,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	defer other.Close()
 	first := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer first.Close()
-	wantCode(t, granary(t, first.URL, world{}, "kb", "list"), ExitFailed)
+	wantCode(t, granary(t, first.URL, world{}, "kb", "list"), cmdutil.ExitFailed)
 	if len(asked) > 0 {
 		t.Errorf("the other host was asked for %v", asked)
 	}
@@ -181,7 +182,7 @@ func TestAnAnswerThatTakesTooLongIsATimeout(t *testing.T) {
 	defer close(release)
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { <-release; return nil, nil }}
 	r := granary(t, f.serve(t, false), world{}, "kb", "list", "--timeout", "50ms")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: DEADLINE_EXCEEDED: no response within 50ms", "--timeout")
 }
 
@@ -191,7 +192,7 @@ func TestInterruptIsShortlySaid(t *testing.T) {
 	defer close(release)
 	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-release; return &emptypb.Empty{}, nil }}
 	r := granary(t, f.serve(t, false), world{ctx: ctx}, "kb", "delete", "a", "--yes")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	if r.stderr != "granary: interrupted\n" {
 		t.Errorf("got %q", r.stderr)
 	}
@@ -228,7 +229,7 @@ func TestColourFollowsFlagTerminalAndEnvironment(t *testing.T) {
 	}
 	for _, c := range cases {
 		r := granary(t, url, world{terminal: c.terminal, env: c.env}, "kb", "list", "--color", c.flag)
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		if strings.Contains(r.stdout, "\x1b[") != c.want {
 			t.Errorf("%+v: %q", c, r.stdout)
 		}
@@ -242,8 +243,8 @@ func TestBothHTTPVersionsWork(t *testing.T) {
 	for http1, want := range map[bool]string{false: "HTTP/2.0", true: "HTTP/1.1"} {
 		f := &fake{answer: script, upload: accept(nil), watch: watchOf(eventOf("a.md-"+hash("a.md"), 1, ready))}
 		url := f.serve(t, http1)
-		wantCode(t, granary(t, url, world{}, "kb", "get", "handbook"), ExitOK)
-		wantCode(t, granary(t, url, world{}, "doc", "add", "handbook", dir, "--wait"), ExitOK)
+		wantCode(t, granary(t, url, world{}, "kb", "get", "handbook"), cmdutil.ExitOK)
+		wantCode(t, granary(t, url, world{}, "doc", "add", "handbook", dir, "--wait"), cmdutil.ExitOK)
 		for _, p := range f.protos {
 			if p != want {
 				t.Errorf("spoke %v, want %s", f.protos, want)
@@ -255,12 +256,13 @@ func TestBothHTTPVersionsWork(t *testing.T) {
 type codedError struct{}
 
 func (codedError) Error() string { return "stopped on purpose" }
+
 func (codedError) ExitCode() int { return 7 }
 
 // Commands from outside run beside ours, and may choose their exit code.
 func TestExtraCommandsJoin(t *testing.T) {
 	var out lockedBuffer
-	root := Root(Env{Stdout: &out, Stderr: &out, ExtraCommands: []*cobra.Command{
+	root := Root(cmdutil.Env{Stdout: &out, Stderr: &out, ExtraCommands: []*cobra.Command{
 		{Use: "serve", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error { return codedError{} }},
 	}})
 	root.SetArgs([]string{"serve"})
@@ -268,7 +270,7 @@ func TestExtraCommandsJoin(t *testing.T) {
 		t.Errorf("code %d, %q", code, out.String())
 	}
 	root.SetArgs([]string{"serve", "extra"})
-	if code := Execute(t.Context(), root); code != ExitUsage {
+	if code := Execute(t.Context(), root); code != cmdutil.ExitUsage {
 		t.Errorf("code %d for an argument too many", code)
 	}
 }
@@ -287,23 +289,11 @@ func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 			walk(sub)
 		}
 	}
-	walk(Root(Env{}))
+	walk(Root(cmdutil.Env{}))
 	for _, args := range [][]string{{}, {"kb"}, {"--help"}, {"doc", "add", "--help"}} {
 		r := granary(t, "", world{}, args...)
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		wantContains(t, r.stdout, "Usage:", "Examples:")
-	}
-}
-
-func TestLongTextIsCutByColumns(t *testing.T) {
-	for _, c := range []struct {
-		text string
-		n    int
-		want string
-	}{{"short", 5, "short"}, {"longer", 5, "long…"}, {"日本語の", 8, "日本語の"}, {"日本語の", 7, "日本語…"}, {"日本語の", 6, "日本…"}} {
-		if got := cut(c.text, c.n); got != c.want || columns(got) > c.n {
-			t.Errorf("cut(%q, %d) = %q", c.text, c.n, got)
-		}
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -306,7 +307,7 @@ func granary(t *testing.T, url string, w world, args ...string) result {
 	for k, v := range w.env {
 		vars[k] = v
 	}
-	env := Env{
+	env := cmdutil.Env{
 		Stdin: strings.NewReader(w.stdin), Stdout: &stdout, Stderr: &stderr,
 		Getenv:     func(k string) string { return vars[k] },
 		IsTerminal: func(any) bool { return w.terminal },
@@ -322,7 +323,7 @@ func granary(t *testing.T, url string, w world, args ...string) result {
 	if w.config != "" {
 		env.ConfigDir = func() (string, error) { return w.config, nil }
 	}
-	env.completeTime = time.Hour
+	env.CompletionTimeout = time.Hour
 	env.ReadHidden = func(context.Context) (string, error) { return w.hidden, nil }
 	env.Sleep = func(ctx context.Context, d time.Duration) error {
 		if w.sleeps != nil {

@@ -3,6 +3,7 @@ package cli
 import (
 	"testing"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -21,11 +22,11 @@ func TestInterruptedAddSaysWhatGoesOn(t *testing.T) {
 	}}
 	server := f.serve(t, false)
 	r := granary(t, server, world{stopAt: "added        b.md"}, "doc", "add", "handbook", dir, "--wait", "--concurrency", "1")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: interrupted\n",
 		"the server continues to process 1 document; check progress with: granary doc list handbook\n",
 		"2 sources not added; run the same command again to resume\n")
 	r = granary(t, server, world{stopAt: "added        d.md"}, "doc", "add", "handbook", dir, "--concurrency", "1")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "the server continues to process 4 documents;")
 }

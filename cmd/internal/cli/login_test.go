@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/login"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -31,7 +32,7 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 	url := f.serve(t, false)
 	w := world{env: unset(), config: config, stdin: "s3cret-login\n"}
 	r := granary(t, "", w, "login", url)
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "logged in to "+url+" as jane of tenant acme, expires 2027-01-15T08:00:05Z\n")
 	info, err := os.Stat(login.Path(config))
 	if err != nil || info.Mode().Perm() != 0o600 {
@@ -39,7 +40,7 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	r = granary(t, "", w, "whoami")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "credential  granary login "+url+"\n")
 	if f.asked() != "s3cret-login" {
 		t.Errorf("sent %q", f.asked())
@@ -50,15 +51,15 @@ func TestALoginIsRememberedInAnyFolder(t *testing.T) {
 	r = granary(t, "", w, "whoami")
 	wantContains(t, r.stderr, "the token came from granary login "+url+"; log in again, or remove it with: granary logout\n")
 	r = granary(t, "", w, "logout")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "removed the login to "+url+"\n")
 	if _, err := os.Stat(login.Path(config)); !os.IsNotExist(err) {
 		t.Errorf("the file is still there: %v", err)
 	}
 	r = granary(t, "", w, "logout")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "no saved login for this server")
-	wantCode(t, granary(t, "", w, "logout", "--all", url), ExitUsage)
+	wantCode(t, granary(t, "", w, "logout", "--all", url), cmdutil.ExitUsage)
 }
 
 func TestATokenThatIsTypedIsNotShown(t *testing.T) {
@@ -67,7 +68,7 @@ func TestATokenThatIsTypedIsNotShown(t *testing.T) {
 	url := f.serve(t, false)
 	w := world{env: unset(), config: config, terminal: true, width: 100, hidden: "s3cret-typed"}
 	r := granary(t, "", w, "login", url)
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stderr, "Token for "+url+" (input is hidden): \n")
 	if f.asked() != "s3cret-typed" {
 		t.Errorf("sent %q", f.asked())
@@ -84,18 +85,18 @@ func TestALoginThatIsRefusedIsNotKept(t *testing.T) {
 		stdin, want string
 		code        int
 	}{
-		{"s3cret", "UNAUTHENTICATED: who are you\n  the token came from standard input\n  for an operator token, use: granary login --operator", ExitFailed},
-		{"", "standard input must contain exactly one token", ExitFailed},
-		{"s3cret\ns3cret", "standard input must contain exactly one token", ExitFailed},
+		{"s3cret", "UNAUTHENTICATED: who are you\n  the token came from standard input\n  for an operator token, use: granary login --operator", cmdutil.ExitFailed},
+		{"", "standard input must contain exactly one token", cmdutil.ExitFailed},
+		{"s3cret\ns3cret", "standard input must contain exactly one token", cmdutil.ExitFailed},
 	} {
 		r := granary(t, "", world{env: unset(), config: config, stdin: c.stdin}, "login", url)
 		wantCode(t, r, c.code)
 		wantContains(t, r.stderr, c.want)
 	}
 	r := granary(t, "", world{env: unset(), config: config, stdin: "x"}, "login", "http://me:pa55@127.0.0.1:1")
-	wantCode(t, r, ExitUsage)
+	wantCode(t, r, cmdutil.ExitUsage)
 	r = granary(t, "", world{env: unset(), stdin: "x"}, "login", url)
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "cannot find the user configuration directory")
 	if _, err := os.Stat(login.Path(config)); !os.IsNotExist(err) {
 		t.Errorf("something is kept: %v", err)
@@ -114,14 +115,14 @@ func TestCredentialsHaveAnOrder(t *testing.T) {
 	w := world{env: unset(), config: config}
 	ask := func(to *fake, want string, args ...string) {
 		t.Helper()
-		wantCode(t, granary(t, "", w, append([]string{"whoami"}, args...)...), ExitOK)
+		wantCode(t, granary(t, "", w, append([]string{"whoami"}, args...)...), cmdutil.ExitOK)
 		if to.asked() != want {
 			t.Errorf("%v %v: sent %q, want %q", w.env, args, to.asked(), want)
 		}
 	}
 	ask(f, "s3cret-dev", "--server", first)
 	w.stdin = "s3cret-login"
-	wantCode(t, granary(t, "", w, "login", first), ExitOK)
+	wantCode(t, granary(t, "", w, "login", first), cmdutil.ExitOK)
 	ask(f, "s3cret-login")
 	ask(g, "s3cret-dev", "--server", second) // the login's token is for the first server only
 	ask(f, "s3cret-other", "--server", first, "--data", "other")
@@ -136,26 +137,6 @@ func TestCredentialsHaveAnOrder(t *testing.T) {
 	wantContains(t, r.stderr, "note: GRANARY_SERVER is set and overrides the saved login\n", "note: GRANARY_TOKEN is set and overrides the saved login\n")
 }
 
-// The token of a data folder is not sent to a server elsewhere because of a login there.
-func TestALoginElsewhereGetsNoDevelopmentToken(t *testing.T) {
-	config, folder := t.TempDir(), t.TempDir()
-	t.Chdir(folder)
-	write(t, folder, "data/dev-operator-token", "s3cret-dev")
-	known := login.Logins{Server: "https://kb.example.com", Servers: map[string]login.Tokens{"https://kb.example.com": {Tenant: "t"}}}
-	if err := known.Write(login.Path(config)); err != nil {
-		t.Fatal(err)
-	}
-	a := &app{env: Env{ConfigDir: func() (string, error) { return config, nil }}.complete(), flags: clientFlags{dataDir: DefaultDataDir}}
-	server, err := a.server()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := a.token(operatorCredential(), server)
-	if err != nil || got.text != "" || got.note() != "no token was sent: GRANARY_OPERATOR_TOKEN is not set and you are not logged in to https://kb.example.com; log in: granary login --operator" {
-		t.Errorf("%+v, %v", got, err)
-	}
-}
-
 func TestAnOperatorLogsInBesideTheTenantsToken(t *testing.T) {
 	config := t.TempDir()
 	f := &fake{answer: func(m proto.Message) (proto.Message, error) {
@@ -166,16 +147,16 @@ func TestAnOperatorLogsInBesideTheTenantsToken(t *testing.T) {
 	}}
 	url := f.serve(t, false)
 	w := world{env: unset(), config: config, stdin: "s3cret-login"}
-	wantCode(t, granary(t, "", w, "login", url), ExitOK)
+	wantCode(t, granary(t, "", w, "login", url), cmdutil.ExitOK)
 	w.stdin = "s3cret-olga"
 	r := granary(t, "", w, "login", "--operator")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "logged in to "+url+" as an operator\n")
-	wantCode(t, granary(t, "", w, "tenant", "list"), ExitOK)
+	wantCode(t, granary(t, "", w, "tenant", "list"), cmdutil.ExitOK)
 	if f.asked() != "s3cret-olga" {
 		t.Errorf("sent %q", f.asked())
 	}
-	wantCode(t, granary(t, "", w, "whoami"), ExitOK)
+	wantCode(t, granary(t, "", w, "whoami"), cmdutil.ExitOK)
 	if f.asked() != "s3cret-login" {
 		t.Errorf("sent %q", f.asked())
 	}
@@ -186,8 +167,8 @@ func TestDamagedLoginsAreToldAndEnvironmentVariablesDoWithoutThem(t *testing.T) 
 	write(t, config, filepath.Join("granary", "logins.json"), "{")
 	f := &fake{answer: accessScript}
 	url := f.serve(t, false)
-	wantCode(t, granary(t, url, world{config: config}, "whoami"), ExitOK)
+	wantCode(t, granary(t, url, world{config: config}, "whoami"), cmdutil.ExitOK)
 	r := granary(t, "", world{config: config, env: unset()}, "whoami")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "logins.json is not a valid logins file", "remove it and log in again")
 }

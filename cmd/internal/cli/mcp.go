@@ -10,11 +10,14 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
 	"granary.dev/granary/gateway/mcp/tools"
 )
 
-func (a *app) mcpCommand() *cobra.Command {
-	cmd := a.client(&cobra.Command{
+func newMCPCmd(a *cmdutil.App) *cobra.Command {
+	cmd := a.WithClientFlags(&cobra.Command{
 		Use:   "mcp [KB]",
 		Short: "Run an MCP server for AI assistants over stdio",
 		Long: `Serves the Model Context Protocol (MCP) over standard input and output, with the same tools as the
@@ -24,14 +27,14 @@ themselves. With KB, access is limited to that knowledge base.`,
   claude mcp add handbook -- granary mcp handbook`,
 		Args: cobra.MaximumNArgs(1),
 	})
-	cmd.RunE = a.run(func(ctx context.Context, s *session, _ *output, args []string) error {
-		scope := tools.Scope{Server: s.server}
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, _ *output.Printer, args []string) error {
+		scope := tools.Scope{Server: s.Server}
 		if len(args) > 0 {
-			scope.KnowledgeBase = shortKB(args[0])
+			scope.KnowledgeBase = resource.KBID(args[0])
 		}
-		server := tools.NewServer(tools.Config{KnowledgeBases: s.kbs, Documents: s.docs, Searches: s.search,
-			Version: readVersion(a.env.BuildInfo).Version, Explain: s.tell}, scope.KnowledgeBase != "")
-		err := server.Run(tools.Within(ctx, scope), &mcp.IOTransport{Reader: io.NopCloser(a.env.Stdin), Writer: stay{a.env.Stdout}})
+		server := tools.NewServer(tools.Config{KnowledgeBases: s.KBs, Documents: s.Docs, Searches: s.Search,
+			Version: readVersion(a.Env.BuildInfo).Version, Explain: func(ctx context.Context, err error) string { return explainToModel(ctx, s, err) }}, scope.KnowledgeBase != "")
+		err := server.Run(tools.Within(ctx, scope), &mcp.IOTransport{Reader: io.NopCloser(a.Env.Stdin), Writer: nopCloser{a.Env.Stdout}})
 		if ctx.Err() != nil || errors.Is(err, io.EOF) {
 			return nil // whoever started it has ended it
 		}
@@ -40,21 +43,21 @@ themselves. With KB, access is limited to that knowledge base.`,
 	return cmd
 }
 
-// stay keeps a writer open that somebody else closes.
-type stay struct{ io.Writer }
+// nopCloser keeps a writer open that somebody else closes.
+type nopCloser struct{ io.Writer }
 
 // Close implements io.Closer.
-func (stay) Close() error { return nil }
+func (nopCloser) Close() error { return nil }
 
-// tell says to a model what is wrong. What only its user can mend is told with what to do.
-func (s *session) tell(ctx context.Context, err error) string {
-	if !isDialError(err) && connect.CodeOf(err) != connect.CodeUnauthenticated {
+// explainToModel says to a model what is wrong. What only its user can mend is told with what to do.
+func explainToModel(ctx context.Context, s *cmdutil.Session, err error) string {
+	if !cmdutil.IsDialError(err) && connect.CodeOf(err) != connect.CodeUnauthenticated {
 		return tools.Explain(ctx, err)
 	}
-	err = s.explain(ctx, err)
+	err = s.Explain(ctx, err)
 	out := err.Error()
-	if f, ok := errors.AsType[*failure](err); ok {
-		out = strings.Join(append([]string{out}, f.notes...), "\n")
+	if f, ok := errors.AsType[*cmdutil.Failure](err); ok {
+		out = strings.Join(append([]string{out}, f.Notes...), "\n")
 	}
 	return "Tell your user: " + out
 }

@@ -6,6 +6,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -35,11 +36,11 @@ func TestDocumentsByName(t *testing.T) {
 	server := f.serve(t, false)
 	for arg, want := range map[string]string{"a.md": "documents/a.md", "c.md": "documents/a.md", "b-2": "documents/b-2"} {
 		r := granary(t, server, world{}, "doc", "get", "hall", arg)
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		wantContains(t, r.stdout, want)
 	}
 	r := granary(t, server, world{}, "doc", "get", "hall", "b.md")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "DOCUMENT_AMBIGUOUS", "b-1, b-2")
 	wantContains(t, granary(t, server, world{}, "doc", "get", "hall", "none.md").stderr, "DOCUMENT_NOT_FOUND")
 }

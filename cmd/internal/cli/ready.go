@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
 )
 
 const (
@@ -19,8 +22,8 @@ const (
 	maxReadyAnswer = 64 << 10
 )
 
-func (a *app) readyCommand() *cobra.Command {
-	cmd := a.client(&cobra.Command{
+func newReadyCmd(a *cmdutil.App) *cobra.Command {
+	cmd := a.WithClientFlags(&cobra.Command{
 		Use:   "ready",
 		Short: "Check whether a server is ready for requests",
 		Long: `Queries the server's readiness endpoint; no token is needed. The exit code is 1 if the server is not
@@ -30,65 +33,65 @@ ready. With --wait, it polls until the server is ready or --timeout expires.`,
 		Args: cobra.NoArgs,
 	})
 	wait := cmd.Flags().Bool("wait", false, "wait until the server is ready")
-	cmd.RunE = a.local(func(ctx context.Context, out *output, _ []string) error {
-		server, err := a.server()
+	cmd.RunE = a.RunLocal(func(ctx context.Context, out *output.Printer, _ []string) error {
+		server, err := a.ServerURL()
 		if err != nil {
 			return err
 		}
-		s, err := a.session(server, foundToken{})
+		s, err := a.NewSession(server, cmdutil.Token{})
 		if err != nil {
 			return err
 		}
-		defer s.transport.close()
-		ctx, cancel := context.WithTimeout(ctx, s.timeout)
+		defer s.Transport.Close()
+		ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 		defer cancel()
-		answer, err := s.ready(ctx, addressOf(server))
-		for err != nil && *wait && a.env.Sleep(ctx, readyEvery) == nil {
+		answer, err := probeReady(ctx, s, cmdutil.AddressOf(server))
+		for err != nil && *wait && a.Env.Sleep(ctx, readyEvery) == nil {
 			var next error
-			if answer, next = s.ready(ctx, addressOf(server)); ctx.Err() == nil || next == nil {
+			if answer, next = probeReady(ctx, s, cmdutil.AddressOf(server)); ctx.Err() == nil || next == nil {
 				err = next // the end of the wait says less than what was wrong before it
 			}
 		}
 		if err != nil {
 			return err
 		}
-		if out.json {
-			return out.rawJSON(answer)
+		if out.JSON {
+			return out.RawJSON(answer)
 		}
-		out.printf("%s is ready\n", s.server)
+		out.Printf("%s is ready\n", s.Server)
 		return nil
 	})
 	return cmd
 }
 
-// ready asks a server once. Its answer is JSON.
-func (s *session) ready(ctx context.Context, address string) ([]byte, error) {
+// probeReady asks a server once. Its answer is JSON.
+func probeReady(ctx context.Context, s *cmdutil.Session, address string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/ready", http.NoBody)
 	if err != nil {
 		return nil, err
 	}
-	res, err := s.transport.RoundTrip(req)
-	switch mismatch, ok := errors.AsType[*tlsError](err); {
+	res, err := s.Transport.RoundTrip(req)
+	switch mismatch, ok := errors.AsType[*cmdutil.TlsError](err); {
 	case ok:
-		return nil, &mismatch.failure
-	case isDialError(err):
-		return nil, &failure{message: "cannot reach " + s.server, notes: []string{dialCause(err)}, cause: err}
+		return nil, &mismatch.Failure
+	case cmdutil.IsDialError(err):
+		return nil, &cmdutil.Failure{Message: "cannot reach " + s.Server, Notes: []string{cmdutil.DialCause(err)}, Cause: err}
 	case err != nil:
-		return nil, &failure{message: s.server + " is not responding", notes: []string{err.Error()}, cause: err}
+		return nil, &cmdutil.Failure{Message: s.Server + " is not responding", Notes: []string{err.Error()}, Cause: err}
 	}
 	raw, err := io.ReadAll(io.LimitReader(res.Body, maxReadyAnswer))
 	if err = errors.Join(err, res.Body.Close()); err != nil {
-		return nil, &failure{message: s.server + " is not responding", notes: []string{err.Error()}, cause: err}
+		return nil, &cmdutil.Failure{Message: s.Server + " is not responding", Notes: []string{err.Error()}, Cause: err}
 	}
 	var answer struct {
 		Status string `json:"status"`
 		Reason string `json:"reason"`
 	}
 	if err := json.Unmarshal(raw, &answer); err != nil || answer.Status == "" {
-		return nil, &failure{message: fmt.Sprintf("%s is not a Granary server: it responded with HTTP status %d", s.server, res.StatusCode), cause: err}
+		return nil, &cmdutil.Failure{Message: fmt.Sprintf("%s is not a Granary server: it responded with HTTP status %d", s.Server, res.StatusCode), Cause: err}
 	}
 	if res.StatusCode != http.StatusOK {
-		return nil, &failure{message: s.server + " is " + answer.Status, notes: []string{answer.Reason}}
+		return nil, &cmdutil.Failure{Message: s.Server + " is " + answer.Status, Notes: []string{answer.Reason}}
 	}
 	return raw, nil
 }

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
 // readiness is a server that takes requests from its nth answer on.
@@ -30,18 +32,18 @@ func readiness(t *testing.T, nth int64) string {
 func TestReadySaysWhetherAServerTakesRequests(t *testing.T) {
 	url := readiness(t, 1)
 	r := granary(t, url, world{}, "ready")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, url+" is ready")
 	r = granary(t, url, world{}, "ready", "--json")
 	wantContains(t, r.stdout, `"version":"v1.2.3"`)
 
 	r = granary(t, readiness(t, 2), world{}, "ready")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "is not ready", "shutting down")
 
 	var pauses []time.Duration
 	r = granary(t, readiness(t, 4), world{sleeps: &pauses}, "ready", "--wait")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	if len(pauses) != 3 {
 		t.Errorf("%d pauses, want 3", len(pauses))
 	}
@@ -49,11 +51,11 @@ func TestReadySaysWhetherAServerTakesRequests(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
 	r = granary(t, other.URL, world{}, "ready")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "is not a Granary server")
 	other.Close()
 	r = granary(t, other.URL, world{}, "ready")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "cannot reach "+other.URL)
 }
 

@@ -8,6 +8,9 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/client/sources"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -16,20 +19,20 @@ func TestDryRunFailsWhenASourceFails(t *testing.T) {
 	dir, large := t.TempDir(), t.TempDir()
 	write(t, dir, "a.md", "alpha")
 	write(t, large, "large.md", "")
-	if err := os.Truncate(filepath.Join(large, "large.md"), maxUpload+1); err != nil {
+	if err := os.Truncate(filepath.Join(large, "large.md"), settings.MaxFileBytes+1); err != nil {
 		t.Fatal(err)
 	}
 	f := &fake{answer: script}
 	url := f.serve(t, false)
 	for _, command := range [][]string{{"doc", "add"}, {"sync"}} {
-		wantCode(t, granary(t, url, world{}, append(command, "handbook", "--dry-run", dir)...), ExitOK)
+		wantCode(t, granary(t, url, world{}, append(command, "handbook", "--dry-run", dir)...), cmdutil.ExitOK)
 		for source, want := range map[string]string{
 			filepath.Join(dir, "missing.md"): "missing.md",
 			filepath.Join(dir, "*.pdf"):      "no files match",
 			large:                            "UPLOAD_TOO_LARGE",
 		} {
 			r := granary(t, url, world{}, append(command, "handbook", "--dry-run", dir, source)...)
-			wantCode(t, r, ExitFailed)
+			wantCode(t, r, cmdutil.ExitFailed)
 			wantContains(t, r.stdout, "a.md")
 			wantContains(t, r.stderr, want, "1 of 2 sources cannot be added")
 		}
@@ -45,7 +48,7 @@ func TestDryRunFailsWhenTheServerRejectsIt(t *testing.T) {
 		return nil, rpcError(t, connect.CodeNotFound, "KNOWLEDGE_BASE_NOT_FOUND", "no such knowledge base", 0)
 	}}
 	r := granary(t, f.serve(t, false), world{stdin: "text"}, "doc", "add", "nope", "-", "--dry-run")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "KNOWLEDGE_BASE_NOT_FOUND")
 }
 
@@ -64,38 +67,22 @@ func TestSyncStopsBeforeLosingMostOfAFolder_K2(t *testing.T) {
 		for _, name := range []string{"a.md", "b.md", "c.md", "d.md"} {
 			write(t, intact, name, "text")
 			for _, folder := range []string{dir, intact} {
-				origin := placeOf(folder, "").origin(name)
+				resolved, err := filepath.EvalSymlinks(folder)
+				if err != nil {
+					t.Fatal(err)
+				}
+				origin := sources.Origin(filepath.Join(resolved, name))
 				f.synced = append(f.synced, &granaryv1.Document{Name: "knowledgeBases/handbook/documents/" + hash(origin), Origin: origin, SizeBytes: 99})
 			}
 		}
 		url := f.serve(t, false)
-		wantCode(t, granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run", "--force"), ExitOK)
+		wantCode(t, granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run", "--force"), cmdutil.ExitOK)
 		r := granary(t, url, world{}, "sync", "handbook", dir, intact, "--dry-run")
 		if want == "" {
-			wantCode(t, r, ExitOK)
+			wantCode(t, r, cmdutil.ExitOK)
 			continue
 		}
-		wantCode(t, r, ExitFailed)
+		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, want, "--force")
-	}
-}
-
-// K2: a renamed file keeps its document, and so its access rule, even if it must be uploaded again.
-func TestARenamedFileKeepsItsDocumentWhenUploaded_K2(t *testing.T) {
-	for name, c := range map[string]struct {
-		again         bool
-		state         granaryv1.DocumentState
-		before, after string // display names
-	}{
-		"--type":      {true, queued, "a.md", "b.md"},
-		"chosen name": {true, queued, "Pay.md", "Pay.md"},
-		"failed":      {false, granaryv1.DocumentState_DOCUMENT_STATE_FAILED, "a.md", "b.md"},
-	} {
-		d := &granaryv1.Document{Origin: "file:///a.md", DisplayName: c.before, Sha256: "sum", State: c.state}
-		p := planner{again: c.again, lost: map[string][]*granaryv1.Document{"sum": {d}}}
-		s := p.step(source{name: "b.md", from: "file:///b.md", hash: "sum"})
-		if s.doc != d || s.was != d.GetOrigin() || !s.send || s.name != c.after {
-			t.Errorf("%s: %+v", name, s)
-		}
 	}
 }

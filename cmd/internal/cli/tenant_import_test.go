@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -50,7 +51,7 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 		s := &importing{}
 		f := &fake{answer: script, archives: s}
 		r := granary(t, f.serve(t, false), world{stdin: text}, append([]string{"tenant", "import", "--request-id", "r-1"}, strings.Fields(args)...)...)
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		if s.got.String() != text || s.spec.GetRequestId() != "r-1" || s.spec.GetValidateOnly() != (args != "") {
 			t.Errorf("%q: sent %d bytes as %v", args, s.got.Len(), s.spec)
 		}
@@ -73,7 +74,7 @@ func TestARefusedTenantImportSaysWhy_I3(t *testing.T) {
 	s := &importing{refuse: rpcError(t, connect.CodeInvalidArgument, kb.ReasonArchiveInvalid, "The archive cannot be imported.", 0)}
 	f := &fake{answer: script, archives: s}
 	r := granary(t, f.serve(t, false), world{stdin: strings.Repeat("archive ", 1_000_000)}, "tenant", "import")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	if !strings.Contains(r.stderr, kb.ReasonArchiveInvalid) {
 		t.Errorf("it says %s", r.stderr)
 	}

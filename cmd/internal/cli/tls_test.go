@@ -1,17 +1,16 @@
 package cli
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 )
 
 // A TLS mismatch is explained once, without retries, by unary calls, uploads, streams and probes.
@@ -32,7 +31,7 @@ func TestTLSMismatchesSayWhatToDo(t *testing.T) {
 		for _, args := range [][]string{{"kb", "list"}, {"doc", "add", "h", "-"}, {"doc", "add", "h", "-", "--wait"}, {"kb", "import", "h"}, {"watch", "h"}, {"ready"}, {"login"}} {
 			var sleeps []time.Duration
 			r := granary(t, server, world{stdin: "text", sleeps: &sleeps, config: t.TempDir()}, args...)
-			wantCode(t, r, ExitFailed)
+			wantCode(t, r, cmdutil.ExitFailed)
 			wantContains(t, r.stderr, want...)
 			if len(sleeps) > 0 {
 				t.Errorf("%s %v: retried after %v", server, args, sleeps)
@@ -41,18 +40,5 @@ func TestTLSMismatchesSayWhatToDo(t *testing.T) {
 	}
 	if n := served.Load(); n > 0 {
 		t.Errorf("the TLS server received %d requests", n)
-	}
-}
-
-func TestInvalidCertificatesNameTheirProblem(t *testing.T) {
-	cert := &x509.Certificate{DNSNames: []string{"other.example.com"}}
-	for want, cause := range map[string]error{
-		"is for another host\n  x509: certificate is valid for other.example.com": x509.HostnameError{Certificate: cert, Host: "kb.example.com"},
-		"is not valid\n  x509: certificate has expired":                           x509.CertificateInvalidError{Cert: cert, Reason: x509.Expired},
-	} {
-		var text strings.Builder
-		err := asTLSError(&url.URL{Host: "kb.example.com"}, &tls.CertificateVerificationError{Err: cause})
-		printFailure(&text, "", new(session).explain(t.Context(), err))
-		wantContains(t, text.String(), "the TLS certificate of kb.example.com "+want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -33,12 +34,12 @@ func TestAddTriesAgainWithTheSameRequestID(t *testing.T) {
 	}}
 	var sleeps []time.Duration
 	r := granary(t, f.serve(t, false), world{sleeps: &sleeps}, "doc", "add", "handbook", dir)
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	reqs := got[*granaryv1.UploadDocumentRequest](f)
 	if len(reqs) != 3 || reqs[0].GetSpec().GetRequestId() == "" || reqs[2].GetSpec().GetRequestId() != reqs[0].GetSpec().GetRequestId() {
 		t.Errorf("requests %v", reqs)
 	}
-	if len(sleeps) != 2 || sleeps[0] < firstPause/2 || sleeps[0] > firstPause || sleeps[1] != 700*time.Millisecond {
+	if len(sleeps) != 2 || sleeps[0] < 100*time.Millisecond || sleeps[0] > 200*time.Millisecond || sleeps[1] != 700*time.Millisecond {
 		t.Errorf("pauses %v", sleeps)
 	}
 }
@@ -61,14 +62,14 @@ func TestAddGivesUpWhereRetryingDoesNotHelp(t *testing.T) {
 			f := &fake{upload: func(*granaryv1.DocumentSpec, []byte) (*granaryv1.UploadDocumentResponse, error) { return nil, c.err }}
 			var sleeps []time.Duration
 			r := granary(t, f.serve(t, false), world{sleeps: &sleeps}, "doc", "add", "handbook", dir)
-			wantCode(t, r, ExitFailed)
+			wantCode(t, r, cmdutil.ExitFailed)
 			wantContains(t, r.stderr, "failed       a.md: ", "1 of 1 sources were not added")
 			total := time.Duration(0)
 			for _, s := range sleeps {
 				total += s
 			}
 			n := len(got[*granaryv1.UploadDocumentRequest](f))
-			if n > c.tries || total > retryBudget || c.tries > 1 && total < retryBudget/2 {
+			if n > c.tries || total > 30*time.Second || c.tries > 1 && total < 15*time.Second {
 				t.Errorf("%d tries in %s", n, total)
 			}
 		})
@@ -89,7 +90,7 @@ func TestAddStopsAtWhatConcernsAllSources(t *testing.T) {
 			return nil, rpcError(t, c.code, c.reason, "no", 0)
 		}}
 		r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir)
-		wantCode(t, r, ExitFailed)
+		wantCode(t, r, cmdutil.ExitFailed)
 		if !strings.HasPrefix(r.stderr, "granary: "+c.reason+": no\n") || len(got[*granaryv1.UploadDocumentRequest](f)) > 4 {
 			t.Errorf("%d requests, stderr %q", len(got[*granaryv1.UploadDocumentRequest](f)), r.stderr)
 		}
@@ -126,7 +127,7 @@ func TestAddFallsBackToParts(t *testing.T) {
 				return nil, connect.NewError(connect.CodeInternal, "unexpected")
 			}}
 			r := granary(t, wrap(t, f.serve(t, false)), world{}, "doc", "add", "handbook", dir, "--concurrency", "1")
-			wantCode(t, r, ExitOK)
+			wantCode(t, r, cmdutil.ExitOK)
 			if created["a.md"] != content || len(created) != 2 {
 				t.Errorf("created %d documents, %d bytes", len(created), len(created["a.md"]))
 			}

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
 )
 
 // version is what this binary was built from. Its JSON names are stable.
@@ -20,33 +23,27 @@ type version struct {
 	Modified bool   `json:"modified,omitempty"` // the checkout had changes
 }
 
-func (a *app) versionCommand() *cobra.Command {
-	return withJSON(a, &cobra.Command{
+func newVersionCmd(a *cmdutil.App) *cobra.Command {
+	return cmdutil.WithJSONFlag(a, &cobra.Command{
 		Use:     "version",
 		Short:   "Show version and build information",
 		Example: "  granary version\n  granary version --json | jq -r .revision",
 		Args:    cobra.NoArgs,
-		RunE: a.local(func(_ context.Context, out *output, _ []string) error {
-			v := readVersion(a.env.BuildInfo)
-			if out.json {
-				return out.value(v)
+		RunE: a.RunLocal(func(_ context.Context, out *output.Printer, _ []string) error {
+			v := readVersion(a.Env.BuildInfo)
+			if out.JSON {
+				return out.JSONValue(v)
 			}
 			revision := v.Revision
 			if v.Modified {
 				revision += " (modified)"
 			}
-			out.pairs(nil, [][2]string{
+			out.Pairs(nil, [][2]string{
 				{"granary", v.Version}, {"revision", revision}, {"commit time", v.Time}, {"go", v.Go}, {"platform", v.Platform},
 			})
 			return nil
 		}),
 	})
-}
-
-// withJSON gives a command that asks no server its --json.
-func withJSON(a *app, cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&a.flags.json, "json", false, "print JSON")
-	return cmd
 }
 
 // ownModule is the module that this program is from. A program that was installed by way of

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -15,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/client/sources"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 type watchFunc = func(context.Context, *granaryv1.WatchEventsRequest, func(*granaryv1.WatchEventsResponse) error) error
@@ -77,7 +76,7 @@ func TestWatchResumesAfterTheLastMessage(t *testing.T) {
 			var sleeps []time.Duration
 			style.sleeps = &sleeps
 			r := granary(t, f.serve(t, false), style, "watch", "handbook", "--from-start")
-			wantCode(t, r, ExitOK)
+			wantCode(t, r, cmdutil.ExitOK)
 			golden(t, "watch."+name, r.stdout+"--- stderr\n"+r.stderr)
 			reqs := got[*granaryv1.WatchEventsRequest](f)
 			var tokens []string
@@ -87,7 +86,7 @@ func TestWatchResumesAfterTheLastMessage(t *testing.T) {
 			if s := strings.Join(tokens, " "); s != "/true p-a.md/false after-a.md/false after-a.md/false" {
 				t.Errorf("resumed from %s", s)
 			}
-			if !reqs[0].GetIncludeProgress() || reqs[0].GetHeartbeat().AsDuration() != watchHeartbeat || len(sleeps) != 3 {
+			if !reqs[0].GetIncludeProgress() || reqs[0].GetHeartbeat().AsDuration() != 15*time.Second || len(sleeps) != 3 {
 				t.Errorf("request %v, pauses %v", reqs[0], sleeps)
 			}
 		})
@@ -110,58 +109,12 @@ func TestWatchResumesABrokenConnection(t *testing.T) {
 			panic(http.ErrAbortHandler) // net/http cuts the stream
 		}}
 		r := granary(t, f.serve(t, http1), world{ctx: ctx}, "watch", "handbook")
-		wantCode(t, r, ExitOK)
+		wantCode(t, r, cmdutil.ExitOK)
 		reqs := got[*granaryv1.WatchEventsRequest](f)
 		if len(reqs) != 2 || reqs[1].GetResumeToken() != "after-a.md" {
 			t.Errorf("http1=%v: %v\n%s", http1, reqs, r.stderr)
 		}
 	}
-}
-
-// A stream that sends not even heartbeats is given up and resumed.
-func TestASilentStreamIsResumed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		events := &silentEvents{cancel: cancel}
-		f := &follower{
-			session:   &session{events: granaryv1connect.NewEventServiceClient(connect.NewClient(events)), transport: newTransport(""), sleep: sleep},
-			request:   &granaryv1.WatchEventsRequest{ResumeToken: "t"},
-			heartbeat: watchHeartbeat,
-			handle:    func(*granaryv1.WatchEventsResponse) error { return nil },
-			lost:      func(string) {},
-		}
-		start := time.Now()
-		if err := f.run(ctx); err != context.Canceled { //nolint:errorlint // returned as it is
-			t.Errorf("ended with %v", err)
-		}
-		if took := time.Since(start); events.opened != 2 || took < 3*watchHeartbeat || took > 4*watchHeartbeat {
-			t.Errorf("%d connections in %s", events.opened, took)
-		}
-	})
-}
-
-// silentEvents is a transport whose streams never say anything.
-type silentEvents struct {
-	opened int
-	cancel context.CancelFunc
-}
-
-func (s *silentEvents) NewClientStream(ctx context.Context, _ connect.Spec) (connect.ClientStream, error) {
-	if s.opened++; s.opened == 2 {
-		s.cancel()
-	}
-	return silentStream{ctx}, nil
-}
-
-type silentStream struct{ ctx context.Context }
-
-func (silentStream) SendHeaders() error { return nil }
-func (silentStream) Send(any) error     { return nil }
-func (silentStream) CloseSend() error   { return nil }
-func (silentStream) Close() error       { return nil }
-func (s silentStream) Receive(any) error {
-	<-s.ctx.Done()
-	return s.ctx.Err()
 }
 
 func TestWatchJSONIsOneObjectALine(t *testing.T) {
@@ -176,7 +129,7 @@ func TestWatchJSONIsOneObjectALine(t *testing.T) {
 	}}
 	defer cancel()
 	r := granary(t, f.serve(t, false), world{ctx: ctx}, "watch", "handbook", "--resume", "T", "--no-progress", "--json")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: NOT_FOUND: the knowledge base was deleted")
 	var msg granaryv1.WatchEventsResponse
 	if err := protojson.Unmarshal([]byte(r.stdout), &msg); err != nil || !proto.Equal(&msg, eventOf("a.md", 1, queued)) {
@@ -189,7 +142,7 @@ func TestWatchEndsWithTheServersVerdict(t *testing.T) {
 	for _, code := range []connect.Code{connect.CodeNotFound, connect.CodeInvalidArgument, connect.CodeUnauthenticated, connect.CodeResourceExhausted, connect.CodeInternal} {
 		f := &fake{watch: connections(connection{[]*granaryv1.WatchEventsResponse{heartbeatOf()}, rpcError(t, code, "SOME_REASON", "no", 0)})}
 		r := granary(t, f.serve(t, false), world{}, "watch", "handbook")
-		wantCode(t, r, ExitFailed)
+		wantCode(t, r, cmdutil.ExitFailed)
 		wantContains(t, r.stderr, "granary: SOME_REASON: no")
 	}
 }
@@ -223,7 +176,7 @@ func TestAddWaitsForAllDocuments(t *testing.T) {
 		},
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	wantContains(t, r.stdout, "ready        a.md\n", "ready_empty  b.md\n")
 	wantContains(t, r.stderr, "; 2 processed, 0 not")
 	if n := strings.Count(r.stderr, "processing is delayed: EMBEDDER_UNAVAILABLE: away"); n != 1 {
@@ -258,7 +211,7 @@ func TestAddWaitFailsWithTheReasons(t *testing.T) {
 			eventOf(sources.ID("c.md"), 1, granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED)),
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "failed       b.md: MALFORMED: not a PDF (parse)\n", "failed       c.md: processing ended in state CANCELLED\n",
 		"failed       d.md: ENCRYPTED\n", "; 1 processed, 3 not", "granary: 3 of 4 documents were not processed")
 	wantContains(t, r.stdout, "ready        a.md")
@@ -284,7 +237,7 @@ func TestAddWaitReadsWhatItMissed(t *testing.T) {
 		return watchOf()(ctx, nil, send)
 	}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
-	wantCode(t, r, ExitOK)
+	wantCode(t, r, cmdutil.ExitOK)
 	<-read
 	wantContains(t, r.stdout, "ready        a.md")
 }
@@ -295,21 +248,6 @@ func TestAddWaitFailsWithoutEvents(t *testing.T) {
 	write(t, dir, "a.md", "a")
 	f := &fake{upload: accept(nil)}
 	r := granary(t, f.serve(t, false), world{}, "doc", "add", "handbook", dir, "--wait")
-	wantCode(t, r, ExitFailed)
+	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "1 added", "granary: UNIMPLEMENTED: not scripted")
-}
-
-// The end of an earlier version says nothing about the one that was added.
-func TestAnEarlierVersionDoesNotEndTheWait(t *testing.T) {
-	out := &output{out: &lockedBuffer{}, err: &lockedBuffer{}}
-	w := newWaiter(nil, "knowledgeBases/handbook", newDisplay(out))
-	w.expect("a.md", addition{document: &granaryv1.Document{Name: "knowledgeBases/handbook/documents/a", Version: 2, State: queued}})
-	w.seen(eventOf("a", 1, failed))
-	if len(w.expects) != 1 || w.failed != 0 {
-		t.Fatal("version 1 ended the wait for version 2")
-	}
-	w.seen(eventOf("a", 2, ready))
-	if len(w.expects) != 0 || w.ready != 1 {
-		t.Error("version 2 did not end its wait")
-	}
 }

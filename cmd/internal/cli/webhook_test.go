@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -84,16 +85,16 @@ func TestWebhookCommandsSendAndShowWhatTheySay_C1(t *testing.T) {
 		{args: "webhook list", out: "w2 disabled: GONE -"},
 		{args: "webhook list", out: "w3 failing since 2027-01-15T08:00:00Z -"},
 		{args: "webhook update w1 --disabled=false --display-name x", out: "w1 ok x all events"},
-		{args: "webhook update w1", err: "nothing to change", code: ExitUsage},
+		{args: "webhook update w1", err: "nothing to change", code: cmdutil.ExitUsage},
 		{args: "webhook delete w1", out: "deleted webhook w1"},
-		{args: "webhook test w1", err: "document.ready was not delivered: status 500", code: ExitFailed},
+		{args: "webhook test w1", err: "document.ready was not delivered: status 500", code: cmdutil.ExitFailed},
 		{args: "webhook deliveries w1 --outcome failed", out: "msg_a_7 2027-01-15T08:00:03Z failed 10 status 500 12ms document.ready knowledgeBases/handbook/documents/d",
 			asked: &granaryv1.ListWebhookDeliveriesRequest{Parent: "w1", State: granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED}},
-		{args: "webhook deliveries w1 --outcome lost", err: "not one of delivered, retrying, failed", code: ExitUsage},
+		{args: "webhook deliveries w1 --outcome lost", err: "not one of delivered, retrying, failed", code: cmdutil.ExitUsage},
 		{args: "webhook resend w1 msg_a_7", out: "resending",
 			asked: &granaryv1.ResendWebhookDeliveriesRequest{Name: "w1", What: &granaryv1.ResendWebhookDeliveriesRequest_Delivery{Delivery: "msg_a_7"}}},
 		{args: "webhook resend w1 --since 2027-03-01T00:00:00Z", out: "resending"},
-		{args: "webhook resend w1", err: "--since", code: ExitUsage},
+		{args: "webhook resend w1", err: "--since", code: cmdutil.ExitUsage},
 		{args: "webhook rotate w1 --keep 7d", out: "whsec_bmV3", err: "stays valid for 7d",
 			asked: &granaryv1.RotateWebhookSecretRequest{Name: "w1", KeepFormer: durationpb.New(7 * 24 * time.Hour)}},
 	} {

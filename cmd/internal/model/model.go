@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/transformer"
 )
@@ -19,13 +19,13 @@ import (
 type usageError struct{ error }
 
 // ExitCode implements what the command line asks of errors.
-func (usageError) ExitCode() int { return cli.ExitUsage }
+func (usageError) ExitCode() int { return cmdutil.ExitUsage }
 
 // commands holds what the subcommands take from the process.
-type commands struct{ env cli.Env }
+type commands struct{ env cmdutil.Env }
 
 // Command is `granary model`. It uses the Getenv and IsTerminal of env.
-func Command(env cli.Env) *cobra.Command {
+func Command(env cmdutil.Env) *cobra.Command {
 	if env.Getenv == nil {
 		env.Getenv = func(string) string { return "" }
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/model"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/hub/hubtest"
@@ -32,7 +33,7 @@ func TestModelsArePulledListedAndRemoved_N4(t *testing.T) {
 	run := func(line string, wantCode int, want ...string) string {
 		t.Helper()
 		var stdout, stderr bytes.Buffer
-		env := cli.Env{Stdout: &stdout, Stderr: &stderr, Getenv: func(name string) string { return variables[name] }, IsTerminal: func(any) bool { return terminal }}
+		env := cmdutil.Env{Stdout: &stdout, Stderr: &stderr, Getenv: func(name string) string { return variables[name] }, IsTerminal: func(any) bool { return terminal }}
 		env.ExtraCommands = []*cobra.Command{model.Command(env)}
 		root := cli.Root(env)
 		root.SetArgs(strings.Fields(line))

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/auth"
@@ -116,7 +117,7 @@ func (w *backupWorld) try(s *nodetest.Server, args ...string) (output string, co
 		env["GRANARY_SERVER"], env["GRANARY_OPERATOR_TOKEN"] = s.URL, s.Operator.Token
 	}
 	var out bytes.Buffer
-	root := cli.Root(cli.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] },
+	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] },
 		IsTerminal: func(stream any) bool { return stream == &out }})
 	root.SetArgs(append([]string{"backup"}, args...))
 	code = cli.Execute(w.Context(), root)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/cmd/internal/cli"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/internal/s3"
@@ -44,7 +45,7 @@ func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...strin
 	env := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_OPERATOR_TOKEN": s.Operator.Token,
 		s3.EnvURL: w.server.URL, s3.EnvAccessKeyID: "test-key", s3.EnvSecretAccessKey: "secret"}
 	var out bytes.Buffer
-	root := cli.Root(cli.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, IsTerminal: func(any) bool { return false }})
+	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }, IsTerminal: func(any) bool { return false }})
 	root.SetArgs(args)
 	if code := cli.Execute(w.Context(), root); code != 0 || !strings.Contains(out.String(), want) {
 		w.Fatalf("%v: exit code %d, want %q in: %s", args, code, want, &out)

@@ -1,0 +1,48 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// createCheckpoint makes and gives the last checkpoint.
+func createCheckpoint(ctx context.Context, s *cmdutil.Session, of auditScope) (*granaryv1.GetCheckpointResponse, error) {
+	if of.given {
+		return cmdutil.Call(ctx, s, s.AuditAdmin.GetTenantCheckpoint, &granaryv1.GetTenantCheckpointRequest{Tenant: of.tenant, Life: of.life, Refresh: true})
+	}
+	return cmdutil.Call(ctx, s, s.Audit.GetCheckpoint, &granaryv1.GetCheckpointRequest{Refresh: true})
+}
+
+// exportAudit opens an export.
+func exportAudit(ctx context.Context, s *cmdutil.Session, of auditScope) (cmdutil.ServerStream[*granaryv1.ExportAuditResponse], error) {
+	if of.given {
+		return s.AuditAdmin.ExportTenantAudit(ctx, &granaryv1.ExportTenantAuditRequest{Tenant: of.tenant, Life: of.life})
+	}
+	return s.Audit.ExportAudit(ctx, &granaryv1.ExportAuditRequest{})
+}
+
+// verifyAudit has the server verify, and gives its report.
+func verifyAudit(ctx context.Context, s *cmdutil.Session, of auditScope, progress func(items int64)) (report *granaryv1.AuditReport, err error) {
+	var stream cmdutil.ServerStream[*granaryv1.VerifyAuditResponse]
+	if of.given {
+		stream, err = s.AuditAdmin.VerifyTenantAudit(ctx, &granaryv1.VerifyTenantAuditRequest{Tenant: of.tenant, Life: of.life})
+	} else {
+		stream, err = s.Audit.VerifyAudit(ctx, &granaryv1.VerifyAuditRequest{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = cmdutil.ReceiveAll(stream, func(msg *granaryv1.VerifyAuditResponse) error {
+		if report = cmp.Or(msg.GetReport(), report); report == nil {
+			progress(msg.GetItems())
+		}
+		return nil
+	})
+	if report != nil {
+		return report, nil
+	}
+	return nil, cmp.Or[error](err, &cmdutil.Failure{Message: "the server ended the verification without a report"})
+}

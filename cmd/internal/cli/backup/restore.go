@@ -1,0 +1,194 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/embedded"
+	"granary.dev/granary/storage/postgres"
+	"granary.dev/granary/storage/sealed"
+)
+
+// keyFlags say where a backup's master key is.
+type keyFlags struct {
+	file, kmsURI, kmsHelper string
+	text                    sealed.Secret // once read
+}
+
+func addKeyFlags(cmd *cobra.Command) *keyFlags {
+	k := &keyFlags{}
+	f := cmd.Flags()
+	f.StringVar(&k.file, "master-key-file", "", "file with the master key that the server had at the time of the backup (default: $GRANARY_MASTER_KEY)")
+	f.StringVar(&k.kmsURI, "kms-uri", "", "KMS key that wraps the master key, if the server used encryption.kms_uri")
+	f.StringVar(&k.kmsHelper, "kms-helper", "", "program that calls the KMS (default: granary-kms)")
+	return k
+}
+
+// keyring returns nil if no key is given.
+func (k *keyFlags) keyring(env cmdutil.Env) (keys *sealed.BackupKeyring, err error) {
+	switch k.text = sealed.Secret(env.Getenv("GRANARY_MASTER_KEY")); {
+	case k.file != "" && k.kmsURI != "":
+		return nil, cmdutil.Usagef("--master-key-file and --kms-uri are mutually exclusive")
+	case k.kmsURI != "":
+		k.text = nil
+		return &sealed.BackupKeyring{KMS: sealed.HelperKMS{Program: sealed.FindKMSHelper(k.kmsHelper), URI: k.kmsURI}}, nil
+	case k.file != "":
+		if k.text, err = os.ReadFile(k.file); err != nil {
+			return nil, fmt.Errorf("--master-key-file: %w", err)
+		}
+	case len(k.text) == 0:
+		return nil, nil
+	}
+	master, err := sealed.FixedMaster(k.text)
+	return &sealed.BackupKeyring{Master: master}, err
+}
+
+// restoreOptions are the arguments of granary backup restore.
+type restoreOptions struct {
+	file           backupLocation
+	key            *keyFlags
+	keys           *sealed.BackupKeyring // nil if no key is given
+	data, store    string
+	tenant, kb, as string
+}
+
+func newRestoreCmd(a *cmdutil.App) *cobra.Command {
+	cmd := a.WithCredentialFlags(&cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore a whole backup, or one tenant or knowledge base",
+		Long: `Restores without parsing or embedding again. The whole file is verified before anything changes.
+
+With --data or --store, restores everything into an empty data directory or PostgreSQL database, on
+which no server may be running. This needs the master key. The result is a new cluster that is
+paused until you run "granary cluster resume".
+
+With --tenant or --kb, restores only that into a running server. This needs an operator token, and
+the master key only for another target tenant, or if the server does not have it. Nothing is
+overwritten: if the name is in use, choose another with --as.
+
+A restore brings back data that was erased and API keys that were revoked after the backup.` + bucketHelp,
+		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
+  granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
+  granary backup restore granary.backup --tenant acme
+  granary backup restore granary.backup --tenant acme --kb handbook --as handbook-monday`,
+		Args: cmdutil.ExactArgs("FILE"),
+	}, cmdutil.OperatorCredential())
+	o := &restoreOptions{key: addKeyFlags(cmd)}
+	f := cmd.Flags()
+	f.StringVar(&o.store, "store", "", "URL of the empty PostgreSQL database to restore into (default: $GRANARY_STORE)")
+	f.StringVar(&o.tenant, "tenant", "", "restore only this tenant, or look for --kb in it")
+	f.StringVar(&o.kb, "kb", "", "restore only this knowledge base")
+	f.StringVar(&o.as, "as", "", "new name of the tenant, or with --kb of the knowledge base; TENANT/NAME selects another tenant")
+	data := cmd.PersistentFlags().Lookup("data")
+	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if o.file, err = locateBackup(a.Env, args[0]); err != nil {
+			return err
+		}
+		if data.Changed {
+			o.data = a.Flags.DataDir
+		}
+		if info, err := os.Stat(args[0]); args[0] == "-" || err == nil && !info.Mode().IsRegular() {
+			return cmdutil.Usagef("FILE must be a regular file, because it is read twice")
+		}
+		if o.keys, err = o.key.keyring(a.Env); err != nil {
+			return backupFailure(err)
+		}
+		if o.tenant == "" && o.kb == "" {
+			return a.RunLocal(func(ctx context.Context, out *output.Printer, _ []string) error {
+				return backupFailure(restoreAll(ctx, a, out, o))
+			})(cmd, args)
+		}
+		return a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+			return backupFailure(restorePart(ctx, s, out, o))
+		})(cmd, args)
+	}
+	return cmd
+}
+
+func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
+	if o.data == "" {
+		o.store = cmp.Or(o.store, env.Getenv("GRANARY_STORE"))
+	}
+	switch {
+	case o.as != "":
+		return cmdutil.Usagef("--as requires --tenant or --kb")
+	case (o.data == "") == (o.store == ""):
+		return cmdutil.Usagef("name one target: --data DIR or --store URL for everything, or --tenant or --kb for a running server")
+	case o.keys == nil:
+		return cmdutil.Usagef("--master-key-file or --kms-uri is required")
+	}
+	return nil
+}
+
+// restoreAll restores into an empty store.
+func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *restoreOptions) error {
+	err := o.checkForFullRestore(a.Env)
+	if err != nil {
+		return err
+	}
+	database := postgres.Config{URL: postgres.Secret(o.store)}
+	if o.data != "" {
+		err = embedded.CheckEmpty(o.data)
+	} else {
+		err = postgres.CheckEmpty(ctx, database)
+	}
+	if err != nil {
+		return err
+	}
+	summary, err := verifyFile(ctx, out, o.file, o.keys)
+	if err != nil {
+		return err
+	}
+	err = o.file.read(ctx, out, "restoring", func(in io.Reader) error {
+		r, err := backup.NewReader(in)
+		if err != nil {
+			return err
+		}
+		if r.Expect(summary); o.data != "" {
+			return embedded.Restore(ctx, o.data, r)
+		}
+		return postgres.Restore(ctx, database, r)
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(printBackupSummary(out, summary, "the backup is restored"), o.finish(out, summary))
+}
+
+// finish puts the master key where the original server kept it, and prints the next steps.
+func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) error {
+	var err error
+	keyFile := filepath.Join(o.data, "master-key")
+	switch _, statErr := os.Stat(keyFile); {
+	case o.key.kmsURI != "":
+		out.Notef("start the server with encryption.kms_uri set to the same KMS key")
+	case o.data != "" && summary.KeyInDataDirectory && errors.Is(statErr, fs.ErrNotExist):
+		err = backup.WriteFile(keyFile, func(f *os.File) error {
+			_, err := f.Write(o.key.text)
+			return err
+		})
+		out.Notef("the original server kept its master key in its data directory, so the key was copied to %s", keyFile)
+	default:
+		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
+	}
+	out.Notef("webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume")
+	if summary.Bucket {
+		out.Notef("all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket")
+	}
+	if summary.Qdrant {
+		out.Notef("Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair")
+	}
+	return err
+}

@@ -1,0 +1,137 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/sealed"
+)
+
+// restorePart restores a tenant or knowledge base into a running server.
+func restorePart(ctx context.Context, s *cmdutil.Session, out *output.Printer, o *restoreOptions) error {
+	if o.store != "" {
+		return cmdutil.Usagef("--tenant and --kb restore into a running server; name it with --server, not --store")
+	}
+	summary, err := verifyFile(ctx, out, o.file, o.keys)
+	if err != nil {
+		return err
+	}
+	spec, err := o.spec(summary)
+	if err != nil {
+		return err
+	}
+	var res *granaryv1.RestoreBackupResponse
+	err = o.file.read(ctx, out, "uploading", func(in io.Reader) error {
+		r, err := backup.NewReader(in)
+		if err == nil {
+			r.Expect(summary)
+			res, err = uploadBackup(ctx, s, spec, r, o.keys)
+		}
+		return err
+	})
+	return out.Show(res, err, func() { printRestoredPart(out, res, o.kb == "") })
+}
+
+// spec finds what to restore in a backup.
+func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackupSpec, error) {
+	tenant, name := resource.TenantID(o.tenant), resource.KBID(o.kb)
+	var found []string
+	for _, t := range summary.Tenants {
+		if (tenant == "" || t.ID == tenant) && (name == "" || slices.Contains(t.KnowledgeBases, name)) {
+			found = append(found, t.ID)
+		}
+	}
+	hint := []string{"list its contents with: granary backup verify " + o.file.name}
+	switch {
+	case len(found) > 1:
+		return nil, cmdutil.Usagef("%d tenants in the backup have a knowledge base %q; choose one with --tenant", len(found), name)
+	case len(found) == 0 && name == "":
+		return nil, &cmdutil.Failure{Reason: kb.ReasonTenantNotFound, Message: fmt.Sprintf("the backup has no tenant %q", tenant), Notes: hint}
+	case len(found) == 0:
+		return nil, &cmdutil.Failure{Reason: kb.ReasonKnowledgeBaseNotFound, Notes: hint,
+			Message: fmt.Sprintf("the backup has no knowledge base %q", strings.TrimPrefix(tenant+"/"+name, "/"))}
+	}
+	spec := &granaryv1.RestoreBackupSpec{SourceTenant: found[0], SourceKnowledgeBase: name}
+	switch first, second, both := strings.Cut(o.as, "/"); {
+	case name == "":
+		spec.Tenant = resource.TenantID(o.as)
+	case both:
+		spec.Tenant, spec.KnowledgeBase = first, second
+	default:
+		spec.KnowledgeBase = o.as
+	}
+	return spec, nil
+}
+
+// uploadBackup sends one tenant's part of a backup. With keys, it rewraps that part's keys with a
+// one-time key, so that the master key never leaves this machine.
+func uploadBackup(ctx context.Context, s *cmdutil.Session, spec *granaryv1.RestoreBackupSpec, r *backup.Reader, keys *sealed.BackupKeyring,
+) (*granaryv1.RestoreBackupResponse, error) {
+	var rewrap func(journal.KeyRecord) (journal.KeyRecord, error)
+	if keys != nil {
+		text, err := sealed.NewMasterKey()
+		if err != nil {
+			return nil, err
+		}
+		oneTime, err := sealed.FixedMaster(text)
+		if err != nil {
+			return nil, err
+		}
+		spec.MasterKey = string(text)
+		rewrap = func(record journal.KeyRecord) (journal.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.Backups.RestoreBackup(ctx)
+	if err != nil {
+		return nil, err
+	}
+	send := func(data []byte) error {
+		return stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Data{Data: data}})
+	}
+	if stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: spec}}) == nil {
+		if err := backup.ExtractTenant(messageWriter(send), r, spec.GetSourceTenant(), rewrap); err != nil && !errors.Is(err, errStreamClosed) {
+			return nil, err
+		}
+	}
+	return stream.CloseAndReceive()
+}
+
+// errStreamClosed means that the server takes no more messages. Its response says why.
+var errStreamClosed = errors.New("the server closed the stream")
+
+// messageWriter sends what is written as the messages of a stream.
+type messageWriter func([]byte) error
+
+func (send messageWriter) Write(p []byte) (int, error) {
+	for piece := range slices.Chunk(p, cmdutil.ArchivePartSize) {
+		if send(piece) != nil {
+			return 0, errStreamClosed
+		}
+	}
+	return len(p), nil
+}
+
+func printRestoredPart(o *output.Printer, res *granaryv1.RestoreBackupResponse, wholeTenant bool) {
+	tenant := resource.TenantID(res.GetTenant())
+	for _, k := range res.GetKnowledgeBases() {
+		o.Printf("restored knowledge base %s/%s: %d documents, %d chunks\n", tenant, resource.KBID(k.GetName()), k.GetDocuments(), k.GetChunks())
+	}
+	if wholeTenant {
+		o.Printf("restored tenant %s\n", tenant)
+	}
+	for _, warning := range res.GetWarnings() {
+		o.Notef("%s", output.Sanitize(warning))
+	}
+}

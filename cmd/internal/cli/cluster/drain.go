@@ -1,0 +1,163 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// drainPoll is how often a drain that is waited for is looked at.
+const drainPoll = 500 * time.Millisecond
+
+func newDrainCmd(a *cmdutil.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Drain a node and remove it from the cluster",
+		Long: `Moves the node's partitions to other nodes in steps, then removes the node from the cluster. Clients
+see at most added latency. The drained node fails /ready, but keeps forwarding requests until you
+stop it.
+
+With --wait, the command first waits for any membership change in progress, and returns when the
+node has left. --json prints the response, or with --wait the node's final state.`,
+		Example: `  granary cluster drain n2
+  granary cluster drain n2 --wait --server https://n1.example.com`,
+		Args: cmdutil.ExactArgs("NODE"),
+	}
+	wait := cmd.Flags().Bool("wait", false, "wait until the node has left; exit with 1 if it dies instead")
+	cmd.RunE = a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
+		d := &drain{session: s, out: out, name: resource.NodeID(args[0])}
+		if *wait {
+			return d.follow(ctx)
+		}
+		res, err := d.begin(ctx)
+		return out.Show(res, err, func() { out.Printf("draining %s\n", d.name) })
+	})
+	return cmd
+}
+
+// drain is one node's way out.
+type drain struct {
+	session *cmdutil.Session
+	out     *output.Printer
+	name    string
+	id      string // of the life that leaves
+	self    bool   // it is the node that answers
+	last    string // what was said last
+}
+
+func (d *drain) begin(ctx context.Context) (*granaryv1.DrainNodeResponse, error) {
+	return cmdutil.Call(ctx, d.session, d.session.Cluster.DrainNode, &granaryv1.DrainNodeRequest{Name: resource.NodePrefix + d.name})
+}
+
+// follow drains the node and watches it until it has left.
+func (d *drain) follow(ctx context.Context) error {
+	node, _, err := d.look(ctx)
+	if err != nil {
+		return err
+	}
+	d.id, d.self = node.GetId(), node.GetSelf()
+	if err := d.beginWhenSettled(ctx); err != nil {
+		return err
+	}
+	for {
+		node, over, err := d.look(ctx)
+		switch {
+		case err != nil && d.self && ctx.Err() == nil:
+			return &cmdutil.Failure{
+				Message: d.name + " was serving this command and stopped responding; ask another node whether it has left",
+				Notes:   []string{"last seen: " + d.last, "granary cluster nodes --server URL"}, Cause: err,
+			}
+		case err != nil:
+			return err
+		case over:
+			return d.end(node)
+		}
+		d.progress(fmt.Sprintf("%s: %s, %d partitions, %d grains active", d.name, output.Enum(node.GetState()),
+			node.GetPartitions(), node.GetActivations()))
+		if err := d.session.Sleep(ctx, drainPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// beginWhenSettled waits for partitions that move already.
+func (d *drain) beginWhenSettled(ctx context.Context) error {
+	for {
+		_, err := d.begin(ctx)
+		if cmdutil.ReasonOf(err) != kb.ReasonClusterMoving {
+			return err
+		}
+		d.progress("waiting for another membership change to finish")
+		if err := d.session.Sleep(ctx, drainPoll); err != nil {
+			return err
+		}
+	}
+}
+
+// progress says on standard error what changed.
+func (d *drain) progress(text string) {
+	if text != d.last {
+		d.last = text
+		d.out.Notef("%s", text)
+	}
+}
+
+// look finds the life of the node that leaves, or the newest of that name while
+// it is not known which, and tells whether it is over. A short break of the
+// connection is waited out.
+func (d *drain) look(ctx context.Context) (found *granaryv1.Node, over bool, err error) {
+	var all *granaryv1.ListNodesResponse
+	err = d.session.Retry(ctx, func(ctx context.Context) error {
+		var err error
+		all, err = listNodes(ctx, d.session)
+		return err
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	for _, n := range all.GetNodes() {
+		switch {
+		case d.id != "" && n.GetId() == d.id:
+			found = n
+		case d.id == "" && resource.NodeID(n.GetName()) == d.name && (found == nil || gone(found)):
+			found = n
+		}
+	}
+	if found == nil && d.id == "" {
+		return nil, false, &cmdutil.Failure{Reason: kb.ReasonNodeNotFound, Message: "no such node: " + d.name}
+	}
+	// A life that nobody knows any more was replaced by the next one of that name.
+	return found, found == nil || gone(found), nil
+}
+
+// gone tells whether a node can own nothing any more.
+func gone(n *granaryv1.Node) bool {
+	switch n.GetState() {
+	case granaryv1.NodeState_NODE_STATE_LEFT, granaryv1.NodeState_NODE_STATE_DEAD, granaryv1.NodeState_NODE_STATE_ABSENT:
+		return true
+	}
+	return false
+}
+
+// end reports how it ended; node is nil when nobody knows that life any more.
+func (d *drain) end(node *granaryv1.Node) error {
+	if node.GetState() == granaryv1.NodeState_NODE_STATE_DEAD {
+		return &cmdutil.Failure{Message: d.name + " died before the drain finished; other nodes take over its partitions"}
+	}
+	if !d.out.JSON {
+		d.out.Printf("%s has left\n", d.name)
+		return nil
+	}
+	if node == nil {
+		node = &granaryv1.Node{Name: resource.NodePrefix + d.name, Id: d.id, State: granaryv1.NodeState_NODE_STATE_LEFT}
+	}
+	return d.out.Message(node)
+}

@@ -1,0 +1,163 @@
+// Package cmdutil holds what commands share: the process environment, credentials, the session with a
+// server, retries, common flags and errors. It defines no command.
+package cmdutil
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/output"
+)
+
+// App is one invocation of the command line: its environment and its shared flags.
+type App struct {
+	Env   Env
+	Flags Flags
+}
+
+// NewApp returns the App of one invocation.
+func NewApp(env Env) *App { return &App{Env: env.withDefaults()} }
+
+// Flags are the flags all client commands share.
+type Flags struct {
+	Server    string
+	TokenFile string
+	DataDir   string
+	color     string
+	timeout   time.Duration
+	JSON      bool
+}
+
+// WithClientFlags gives cmd, and the commands below it, the shared flags.
+func (a *App) WithClientFlags(cmd *cobra.Command) *cobra.Command {
+	return a.WithCredentialFlags(cmd, TenantCredential())
+}
+
+// WithCredentialFlags is WithClientFlags for commands that use the given credential.
+func (a *App) WithCredentialFlags(cmd *cobra.Command, from Credential) *cobra.Command {
+	f := cmd.PersistentFlags()
+	f.StringVar(&a.Flags.Server, "server", "", "server URL (default: $GRANARY_SERVER, then the saved login, then "+DefaultServer+")")
+	f.StringVar(&a.Flags.TokenFile, "token-file", "", "file with a token or API key (default: $"+from.EnvVar+", then the saved login, then DATA/"+from.file+")")
+	f.StringVar(&a.Flags.DataDir, "data", DefaultDataDir, "data directory of a development server, to read its "+from.file)
+	f.DurationVar(&a.Flags.timeout, "timeout", defaultTimeout, "timeout for each request")
+	f.BoolVar(&a.Flags.JSON, "json", false, "print the API response as JSON")
+	f.StringVar(&a.Flags.color, "color", "auto", "use colors: auto, always or never")
+	return cmd
+}
+
+// RunFunc is the body of a client command.
+type RunFunc func(ctx context.Context, s *Session, out *output.Printer, args []string) error
+
+// Run wraps a client command: connect, run, explain what failed.
+func (a *App) Run(body RunFunc) func(*cobra.Command, []string) error {
+	return a.RunWith(TenantCredential(), body)
+}
+
+// RunWith is Run with the given credential.
+func (a *App) RunWith(from Credential, body RunFunc) func(*cobra.Command, []string) error {
+	return a.RunLocal(func(ctx context.Context, out *output.Printer, args []string) error {
+		s, err := a.Connect(from)
+		if err != nil {
+			return err
+		}
+		defer s.Transport.Close()
+		return s.Explain(ctx, body(ctx, s, out, args))
+	})
+}
+
+// RunLocal wraps a command that prints, and connects by itself or not at all.
+func (a *App) RunLocal(body func(ctx context.Context, out *output.Printer, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		out, err := a.printer()
+		if err != nil {
+			return err
+		}
+		return cmp.Or(body(cmd.Context(), out, args), out.WriteErr)
+	}
+}
+
+// RunAsOperator wraps a command of the operator.
+func (a *App) RunAsOperator(body RunFunc) func(*cobra.Command, []string) error {
+	return a.RunWith(OperatorCredential(), body)
+}
+
+// Confirm asks on the terminal; anything but yes is an error.
+func (a *App) Confirm(ctx context.Context, question string) error {
+	if !a.Env.IsTerminal(a.Env.Stdin) {
+		return Usagef("cannot ask for confirmation without a terminal: pass --yes")
+	}
+	_, _ = fmt.Fprintf(a.Env.Stderr, "%s [y/N] ", question)
+	answer, err := Interruptible(ctx, func() (string, error) {
+		line, err := bufio.NewReader(a.Env.Stdin).ReadString('\n')
+		if errors.Is(err, io.EOF) {
+			err = nil // nothing more to read is an answer too
+		}
+		return line, err
+	})
+	if err != nil {
+		return err
+	}
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
+	}
+	return &Failure{Message: "not confirmed, nothing was deleted"}
+}
+
+// printer settles the shared output flags.
+func (a *App) printer() (*output.Printer, error) {
+	o := &output.Printer{
+		Out:    a.Env.Stdout,
+		Err:    a.Env.Stderr,
+		JSON:   a.Flags.JSON,
+		TTY:    a.Env.IsTerminal(a.Env.Stdout),
+		ErrTTY: a.Env.IsTerminal(a.Env.Stderr) && a.Env.Getenv("TERM") != "dumb",
+	}
+	if o.TTY {
+		o.Width = a.Env.Width()
+	}
+	switch a.Flags.color {
+	case "auto", "":
+		o.Color = o.TTY && a.Env.Getenv("NO_COLOR") == "" && a.Env.Getenv("TERM") != "dumb"
+	case "always":
+		o.Color = true
+	case "never":
+	default:
+		return nil, Usagef("--color must be auto, always or never")
+	}
+	return o, nil
+}
+
+// NameList formats names for a help text: one on each line, indented.
+func NameList(names []string) string { return "\n\n  " + strings.Join(names, "\n  ") }
+
+// Group makes cmd a command that only holds others: alone it shows its help,
+// and an unknown subcommand is a usage error.
+func Group(cmd *cobra.Command) *cobra.Command {
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		if s := cmd.SuggestionsFor(args[0]); len(s) > 0 {
+			return Usagef("unknown command %q, did you mean %q?", args[0], s[0])
+		}
+		return Usagef("unknown command %q", args[0])
+	}
+	cmd.SuggestionsMinimumDistance = 2
+	return cmd
+}
+
+// WithJSONFlag gives a command that asks no server its --json.
+func WithJSONFlag(a *App, cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&a.Flags.JSON, "json", false, "print JSON")
+	return cmd
+}

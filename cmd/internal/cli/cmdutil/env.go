@@ -1,0 +1,157 @@
+package cmdutil
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+)
+
+// Where a client looks when it is told nothing else.
+const (
+	DefaultServer  = "http://127.0.0.1:8080"
+	DefaultDataDir = "./data"
+	// DevTokenFile is the file below the data directory that holds the token of
+	// a server started with --dev.
+	DevTokenFile = "dev-token"
+	// DevOperatorTokenFile holds the operator's beside it.
+	DevOperatorTokenFile = "dev-operator-token"
+)
+
+// Env is what the command line takes from the process around it. Nil functions
+// are filled with ones that fit a process without a terminal.
+type Env struct {
+	Stdin  io.Reader
+	Stdout io.Writer
+	Stderr io.Writer
+	// Getenv reads an environment variable.
+	Getenv func(string) string
+	// IsTerminal reports whether a stream, one of the three above, is a terminal.
+	IsTerminal func(stream any) bool
+	// Width is the number of columns of the terminal.
+	Width func() int
+	// BuildInfo is debug.ReadBuildInfo.
+	BuildInfo func() (*debug.BuildInfo, bool)
+	// ConfigDir is the user's folder for configuration, where logins are kept.
+	ConfigDir func() (string, error)
+	// ReadHidden reads a line from the terminal without showing it.
+	ReadHidden func(ctx context.Context) (string, error)
+	// Sleep waits for d, or fails when ctx ends first.
+	Sleep func(ctx context.Context, d time.Duration) error
+	// ExtraCommands stand beside the client commands, for example serve.
+	ExtraCommands []*cobra.Command
+
+	CompletionTimeout time.Duration // overrides the default, for tests
+}
+
+// OSEnv is the Env of this process.
+func OSEnv() Env {
+	return Env{
+		Stdin:  os.Stdin,
+		Stdout: os.Stdout,
+		Stderr: os.Stderr,
+		Getenv: os.Getenv,
+		IsTerminal: func(stream any) bool {
+			f, ok := stream.(*os.File)
+			return ok && term.IsTerminal(int(f.Fd()))
+		},
+		Width: func() int {
+			width, _, err := term.GetSize(int(os.Stdout.Fd()))
+			if err != nil {
+				return 0
+			}
+			return width
+		},
+		ConfigDir:  os.UserConfigDir,
+		ReadHidden: readHidden,
+	}
+}
+
+// readHidden reads from the terminal with the echo off, which is on again at the end,
+// however it comes.
+func readHidden(ctx context.Context) (string, error) {
+	fd := int(os.Stdin.Fd())
+	before, err := term.GetState(fd)
+	if err != nil {
+		return "", err
+	}
+	text, err := Interruptible(ctx, func() ([]byte, error) { return term.ReadPassword(fd) })
+	return string(text), errors.Join(err, term.Restore(fd, before))
+}
+
+// withDefaults fills what is left open.
+func (e Env) withDefaults() Env {
+	if e.Stdin == nil {
+		e.Stdin = strings.NewReader("")
+	}
+	if e.Stdout == nil {
+		e.Stdout = io.Discard
+	}
+	if e.Stderr == nil {
+		e.Stderr = io.Discard
+	}
+	if e.Getenv == nil {
+		e.Getenv = func(string) string { return "" }
+	}
+	if e.IsTerminal == nil {
+		e.IsTerminal = func(any) bool { return false }
+	}
+	if e.Width == nil {
+		e.Width = func() int { return 0 }
+	}
+	if e.BuildInfo == nil {
+		e.BuildInfo = debug.ReadBuildInfo
+	}
+	if e.ConfigDir == nil {
+		e.ConfigDir = func() (string, error) { return "", ErrNoConfig }
+	}
+	if e.ReadHidden == nil {
+		e.ReadHidden = func(context.Context) (string, error) { return "", errors.New("no terminal is available") }
+	}
+	if e.Sleep == nil {
+		e.Sleep = Sleep
+	}
+	return e
+}
+
+// ErrNoConfig means that logins cannot be saved.
+var ErrNoConfig = errors.New("cannot find the user configuration directory: $HOME is not set")
+
+// Interruptible runs a read of standard input that ends no later than ctx. A
+// blocked read cannot be ended: it is left behind in a process about to exit.
+func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := read()
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		var zero T
+		return zero, ctx.Err()
+	}
+}
+
+// Sleep waits for d or for the end of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

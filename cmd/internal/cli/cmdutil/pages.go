@@ -1,0 +1,56 @@
+package cmdutil
+
+import (
+	"context"
+	"iter"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// pageOf is an answer that holds one page of a list.
+type pageOf interface {
+	proto.Message
+	GetNextPageToken() string
+}
+
+// Pages reads a list page by page. Between two pages the caller may change req, and it may stop early.
+func Pages[Req proto.Message, Res pageOf](
+	ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req,
+) iter.Seq2[Res, error] {
+	return func(yield func(Res, error) bool) {
+		for {
+			page, err := Call(ctx, s, rpc, req)
+			if !yield(page, err) || err != nil || page.GetNextPageToken() == "" {
+				return
+			}
+			req.ProtoReflect().Set(field(req, "page_token"), protoreflect.ValueOfString(page.GetNextPageToken()))
+		}
+	}
+}
+
+// ListAll reads a list to its end and gives all of it in one answer.
+func ListAll[Req proto.Message, Res pageOf](
+	ctx context.Context, s *Session, rpc func(context.Context, Req) (Res, error), req Req,
+) (all Res, err error) {
+	first := true
+	for page, err := range Pages(ctx, s, rpc, req) {
+		switch {
+		case err != nil:
+			return page, err
+		case first:
+			all, first = page, false
+		default:
+			proto.Merge(all, page)
+		}
+	}
+	all.ProtoReflect().Clear(field(all, "next_page_token"))
+	return all, nil
+}
+
+func field(m proto.Message, name protoreflect.Name) protoreflect.FieldDescriptor {
+	return m.ProtoReflect().Descriptor().Fields().ByName(name)
+}
+
+// PageSize is the page size of lists that are shown whole.
+const PageSize = 1000

@@ -1,0 +1,191 @@
+package cmdutil
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/cmd/internal/cli/output"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A stream counts as dead when silentHeartbeats stay out, but not before
+// shortestSilence, which also covers the opening of a stream.
+const (
+	silentHeartbeats = 3
+	shortestSilence  = 15 * time.Second
+)
+
+// errSilent ends a stream that sends not even heartbeats.
+var errSilent = errors.New("the server stopped sending heartbeats")
+
+// EventFollower reads the events of a knowledge base across lost connections.
+type EventFollower struct {
+	Session *Session
+	// Request is where to begin; its resume token follows what was handled.
+	Request   *granaryv1.WatchEventsRequest
+	Heartbeat time.Duration
+	// Handle takes each message. An error of it ends the following.
+	Handle func(*granaryv1.WatchEventsResponse) error
+	// Lost is told once of each outage, in words, before the connection is made again.
+	Lost func(why string)
+
+	met bool // the server has answered at least once
+}
+
+// handleError marks an error of handle, so that it is not taken for one of the stream.
+type handleError struct{ error }
+
+func (e handleError) Unwrap() error { return e.error }
+
+// Run follows until handle ends it, ctx ends, or an error stands that trying
+// again cannot mend.
+func (f *EventFollower) Run(ctx context.Context) error {
+	f.Request.Heartbeat = durationpb.New(f.Heartbeat)
+	for failures := 0; ; failures++ {
+		got, err := f.stream(ctx)
+		var own handleError
+		if errors.As(err, &own) {
+			return own.error
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if !f.resumable(err) {
+			return err
+		}
+		if got {
+			failures = 0
+		}
+		pause, named := f.Session.pauseAfter(err, failures)
+		if !named {
+			pause = Backoff(failures)
+		}
+		if failures == 0 {
+			f.Lost(lostText(err))
+		}
+		if err := f.Session.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// lostText says what ended a stream.
+func lostText(err error) string {
+	var rpc *connect.Error
+	switch {
+	case err == nil:
+		return "connection closed by the server, resuming …"
+	case errors.As(err, &rpc) && rpc.Message() != "":
+		err = errors.New(rpc.Message())
+	}
+	return "connection lost, resuming … (" + output.OneLine(err.Error()) + ")"
+}
+
+// stream reads one connection to its end. got reports whether it brought anything.
+func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := max(shortestSilence, silentHeartbeats*f.Heartbeat)
+	watchdog := time.AfterFunc(limit, func() { cancel(errSilent) })
+	defer watchdog.Stop()
+	defer func() {
+		if errors.Is(context.Cause(ctx), errSilent) {
+			err = errSilent
+		}
+	}()
+	stream, err := f.Session.events.WatchEvents(ctx, f.Request)
+	if err != nil {
+		return false, err
+	}
+	err = ReceiveAll(stream, func(msg *granaryv1.WatchEventsResponse) error {
+		got, f.met = true, true
+		watchdog.Reset(limit)
+		if err := f.Handle(msg); err != nil {
+			return handleError{err}
+		}
+		if token := msg.GetResumeToken(); token != "" {
+			f.Request.ResumeToken, f.Request.FromStart = token, false
+		}
+		return nil
+	})
+	return got, err
+}
+
+// resumable reports whether a stream that ended with err may be taken up
+// again. The server's own verdict counts; a broken connection after a first
+// answer is always worth another try.
+func (f *EventFollower) resumable(err error) bool {
+	var rpc *connect.Error
+	switch {
+	case err == nil, errors.Is(err, errSilent):
+		return true
+	case !errors.As(err, &rpc):
+		return f.met
+	}
+	switch rpc.Code() {
+	case connect.CodeUnavailable:
+		return f.met || !IsDialError(err)
+	case connect.CodeResourceExhausted:
+		_, again := f.Session.pauseAfter(err, 0)
+		return again
+	case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeUnimplemented:
+		return false
+	}
+	return f.met && !rpc.IsRemote()
+}
+
+// ServerStream is a stream of responses.
+type ServerStream[M any] interface {
+	Receive() (M, error)
+	Close() error
+}
+
+// ReceiveAll passes each message of a stream to handle, and closes the stream.
+func ReceiveAll[M any](stream ServerStream[M], handle func(M) error) error {
+	defer func() { _ = stream.Close() }()
+	for {
+		msg, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = handle(msg)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// Download writes the data of a stream's messages.
+func Download[M interface{ GetData() []byte }](to io.Writer, stream ServerStream[M]) error {
+	return ReceiveAll(stream, func(msg M) error {
+		_, err := to.Write(msg.GetData())
+		return err
+	})
+}
+
+// ArchivePartSize is the size of one message of an import, in bytes.
+const ArchivePartSize = 512 << 10
+
+// SendParts sends the first message of a stream, and then body in parts of the given size. If the server
+// responds early, it returns nil: the response says why.
+func SendParts[M any](send func(M) error, first M, body io.Reader, size int, message func([]byte) M) error {
+	err := send(first)
+	for part := make([]byte, size); err == nil; {
+		var n int
+		if n, err = io.ReadFull(body, part); n > 0 {
+			err = cmp.Or(send(message(part[:n])), err)
+		}
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,121 @@
+package cmdutil
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// probeTimeout bounds the question whether a server speaks HTTP/2 in clear text.
+const probeTimeout = 2 * time.Second
+
+// Transport speaks HTTP/2, also over http:// where the server allows it, and
+// HTTP/1.1 otherwise. HTTP/2 lets the server refuse a streamed upload before
+// its end, and carries parallel calls on one connection.
+type Transport struct {
+	h2c, other *http.Transport
+	probeURL   string
+	// reached is set by the first answer of any server.
+	reached atomic.Bool
+
+	mu     sync.Mutex
+	chosen *http.Transport
+}
+
+func newTransport(server string) *Transport {
+	return &Transport{
+		h2c:      httpTransport(func(p *http.Protocols) { p.SetUnencryptedHTTP2(true) }),
+		other:    httpTransport(func(p *http.Protocols) { p.SetHTTP1(true); p.SetHTTP2(true) }),
+		probeURL: server + "/health",
+	}
+}
+
+// httpTransport has no limit on a whole exchange, since a watch may last for
+// days; a dead connection is noticed by pings.
+func httpTransport(protocols func(*http.Protocols)) *http.Transport {
+	t := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
+		TLSHandshakeTimeout: 10 * time.Second,
+		IdleConnTimeout:     90 * time.Second,
+		Protocols:           new(http.Protocols),
+		HTTP2:               &http.HTTP2Config{SendPingTimeout: 15 * time.Second, PingTimeout: 15 * time.Second},
+	}
+	protocols(t.Protocols)
+	return t
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	rt, err := t.choose(req)
+	if err != nil {
+		if req.Body != nil {
+			_ = req.Body.Close() // a RoundTripper owns the body, also when it fails
+		}
+		return nil, err
+	}
+	res, err := rt.RoundTrip(req)
+	if err != nil {
+		return nil, asTLSError(req.URL, err)
+	}
+	t.reached.Store(true)
+	return res, nil
+}
+
+// choose asks an http:// server once, with a request that changes nothing: a
+// streamed body could not be sent a second time.
+func (t *Transport) choose(req *http.Request) (*http.Transport, error) {
+	if req.URL.Scheme != "http" {
+		return t.other, nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.chosen != nil {
+		return t.chosen, nil
+	}
+	ctx, cancel := context.WithTimeout(req.Context(), probeTimeout)
+	defer cancel()
+	probe, err := http.NewRequestWithContext(ctx, http.MethodHead, t.probeURL, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	res, err := t.h2c.RoundTrip(probe)
+	switch {
+	case err == nil:
+		_ = res.Body.Close()
+		t.chosen = t.h2c
+	case IsDialError(err) || req.Context().Err() != nil:
+		return nil, err
+	case t.requiresTLS(ctx):
+		return nil, tlsRequired(req.URL)
+	default:
+		t.chosen = t.other
+	}
+	return t.chosen, nil
+}
+
+// requiresTLS reports whether the server rejects plain HTTP on a TLS port. Go, nginx and Apache
+// all respond with status 400 and a text that names HTTPS. The probe carries no token.
+func (t *Transport) requiresTLS(ctx context.Context) bool {
+	probe, err := http.NewRequestWithContext(ctx, http.MethodGet, t.probeURL, http.NoBody)
+	if err != nil {
+		return false
+	}
+	res, err := t.other.RoundTrip(probe)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = res.Body.Close() }()
+	text, _ := io.ReadAll(io.LimitReader(res.Body, 1024)) // the server may reset the connection after the text
+	return res.StatusCode == http.StatusBadRequest && bytes.Contains(text, []byte("HTTPS"))
+}
+
+func (t *Transport) Close() {
+	t.h2c.CloseIdleConnections()
+	t.other.CloseIdleConnections()
+}

@@ -1,0 +1,146 @@
+package connector
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/connector/registry"
+	"granary.dev/granary/internal/connector/website"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// connectorFlags are the flags that describe a connector. Each setting that a type declares becomes a flag.
+type connectorFlags struct {
+	cmd              *cobra.Command
+	stdin            io.Reader
+	settings         map[string]string // setting by flag; a secret also has the flag NAME-file
+	set              []string
+	include, exclude []string
+	every            string
+	rate             int32
+	paused           bool
+	skipCheck        bool
+	dryRun           bool
+}
+
+// newConnectorFlags adds the flags to cmd. group has the flags that cmd will inherit.
+func newConnectorFlags(group, cmd *cobra.Command, stdin io.Reader) *connectorFlags {
+	f, flags := &connectorFlags{cmd: cmd, stdin: stdin, settings: make(map[string]string)}, cmd.Flags()
+	flags.StringArrayVar(&f.include, "include", nil, "sync only paths that match this `pattern`, such as '*.pdf' or 'docs/**/*.md'; repeatable")
+	flags.StringArrayVar(&f.exclude, "exclude", nil, "skip paths that match this `pattern`; repeatable")
+	flags.StringVar(&f.every, "every", "", "run at this interval, such as 30m or 1d; 0 disables the schedule")
+	flags.BoolVar(&f.paused, "paused", false, "pause scheduled runs; --paused=false resumes them")
+	flags.Int32Var(&f.rate, "rate-limit", 0, "maximum requests per minute to the source; 0 means no limit")
+	flags.BoolVar(&f.skipCheck, "skip-check", false, "store the settings without testing the connection")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "store nothing, and show what a run with these settings would do")
+	flags.StringArrayVar(&f.set, "set", nil, "a setting as `key=value`, for types that only the server knows; repeatable")
+	users := make(map[string][]string) // types by setting
+	var settings []connector.Setting
+	for _, t := range append([]connector.Type{website.Type()}, registry.Types()...) {
+		for _, s := range t.Settings {
+			if users[s.Name] = append(users[s.Name], t.Name); len(users[s.Name]) == 1 {
+				settings = append(settings, s)
+			}
+		}
+	}
+	for _, s := range settings {
+		name := settingFlag(group, s.Name)
+		f.settings[name] = s.Name
+		flags.String(name, "", fmt.Sprintf("%s (%s)", s.Title, strings.Join(users[s.Name], ", ")))
+		if s.Secret {
+			flags.String(name+"-file", "", "read --"+name+" from a `file`, or from standard input with -")
+		}
+	}
+	return f
+}
+
+// settingFlag returns the flag of a setting. It gets a prefix if a flag of all commands has its name.
+func settingFlag(group *cobra.Command, setting string) string {
+	name, inherited := strings.ReplaceAll(setting, "_", "-"), group.PersistentFlags()
+	if inherited.Lookup(name) != nil || inherited.Lookup(name+"-file") != nil {
+		return "source-" + name
+	}
+	return name
+}
+
+// connector returns what the flags say, and the paths of a mask for it.
+func (f *connectorFlags) connector() (*granaryv1.Connector, []string, error) {
+	empty := func(pattern string) bool { return pattern == "" }
+	c := &granaryv1.Connector{Include: slices.DeleteFunc(f.include, empty), Exclude: slices.DeleteFunc(f.exclude, empty), Paused: f.paused, RequestsPerMinute: f.rate}
+	var err error
+	if c.Settings, err = f.readSettings(); err != nil {
+		return nil, nil, err
+	}
+	if f.every != "" && f.every != "0" {
+		d, err := cmdutil.ParseDuration(f.every)
+		if err != nil {
+			return nil, nil, cmdutil.Usagef("--every: %s", err)
+		}
+		c.Interval = durationpb.New(d)
+	}
+	var paths []string
+	if len(c.GetSettings()) > 0 {
+		paths = append(paths, "settings")
+	}
+	renamed := map[string]string{"every": "interval", "rate-limit": "requests_per_minute"}
+	for _, flag := range []string{"include", "exclude", "every", "paused", "rate-limit"} {
+		if f.cmd.Flags().Changed(flag) {
+			paths = append(paths, cmp.Or(renamed[flag], flag))
+		}
+	}
+	return c, paths, nil
+}
+
+func (f *connectorFlags) readSettings() (map[string]string, error) {
+	values, flags := make(map[string]string), f.cmd.Flags()
+	for _, pair := range f.set {
+		key, value, found := strings.Cut(pair, "=")
+		if !found {
+			return nil, cmdutil.Usagef("--set needs the form key=value")
+		}
+		values[key] = value
+	}
+	for flag, setting := range f.settings {
+		switch file := flag + "-file"; {
+		case flags.Changed(flag) && flags.Changed(file):
+			return nil, cmdutil.Usagef("pass either --%s or --%s", flag, file)
+		case flags.Changed(flag):
+			values[setting] = flags.Lookup(flag).Value.String()
+		case flags.Changed(file):
+			secret, err := f.readSecret(flags.Lookup(file).Value.String())
+			if err != nil {
+				return nil, cmdutil.Usagef("--%s: %s", file, err)
+			}
+			values[setting] = secret
+		}
+	}
+	return values, nil
+}
+
+func (f *connectorFlags) readSecret(path string) (string, error) {
+	from := f.stdin
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return "", err
+		}
+		defer func() { _ = file.Close() }()
+		from = file
+	}
+	const limit = 64 << 10 // more than the server accepts
+	data, err := io.ReadAll(io.LimitReader(from, limit))
+	secret := strings.TrimRight(string(data), "\r\n")
+	if err == nil && secret == "" { // it would remove the stored secret
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return secret, err
+}

@@ -1,0 +1,156 @@
+package connector
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// SiteSync has the server compare one site.
+type SiteSync struct {
+	Session *cmdutil.Session
+	Out     *output.Printer
+	Kb      string
+
+	DryRun, Force, Wait bool
+}
+
+// Run creates the site or updates its fields in paths, and starts a run.
+func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string) error {
+	if y.DryRun {
+		return y.preview(ctx, site)
+	}
+	name, err := y.follow(ctx, site, paths)
+	if err != nil {
+		return err
+	}
+	begun, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.RunSite, &granaryv1.RunSiteRequest{Name: name, Force: y.Force, RequestId: cmdutil.RequestID()})
+	if err != nil {
+		return err
+	}
+	if !y.Wait {
+		return y.Out.Show(begun, nil, func() {
+			y.Out.Printf("started run %d of site %s; check progress with: granary site show %s %s\n", begun.GetRun().GetNumber(), resource.LastSegment(name), resource.KBID(y.Kb), resource.LastSegment(name))
+		})
+	}
+	return y.await(ctx, name, begun.GetRun().GetNumber())
+}
+
+// follow makes the site, or changes it if it is there; paths are what the flags say.
+func (y *SiteSync) follow(ctx context.Context, site *granaryv1.Site, paths []string) (string, error) {
+	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.CreateSite, &granaryv1.CreateSiteRequest{Parent: resource.KBName(y.Kb), Site: site, RequestId: cmdutil.RequestID()})
+	if err == nil {
+		return res.GetSite().GetName(), nil
+	}
+	var rpc *connect.Error
+	if !errors.As(err, &rpc) || cmdutil.DetailsOf(rpc).Reason != "SITE_EXISTS" {
+		return "", err
+	}
+	name := resource.KBName(y.Kb) + "/sites/" + cmdutil.DetailsOf(rpc).Metadata["site"]
+	if len(paths) == 0 {
+		return name, nil
+	}
+	changed := &granaryv1.Site{Name: name, MaxPages: site.GetMaxPages(), Interval: site.GetInterval()}
+	_, err = cmdutil.Call(ctx, y.Session, y.Session.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{Site: changed, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}, RequestId: cmdutil.RequestID()})
+	return name, err
+}
+
+// preview says what a run would do.
+func (y *SiteSync) preview(ctx context.Context, site *granaryv1.Site) error {
+	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.PreviewSite, &granaryv1.PreviewSiteRequest{Parent: resource.KBName(y.Kb), Address: site.GetAddress(), MaxPages: site.GetMaxPages()})
+	return y.Out.Show(res, err, func() {
+		for _, kind := range []struct {
+			verb  string
+			pages []string
+		}{{"new", res.GetNewPages()}, {"gone", res.GetGonePages()}} {
+			for _, address := range kind.pages {
+				y.Out.Printf("%-9s  %s\n", kind.verb, output.OneLine(address))
+			}
+		}
+		for _, note := range res.GetNotes() {
+			y.Out.Notef("%s", note)
+		}
+		y.Out.Notef("dry run: %d new, %d to recheck, %d gone, %d disallowed by robots.txt",
+			res.GetNewCount(), res.GetKnownCount(), res.GetGoneCount(), res.GetForbiddenCount())
+		if res.GetNeedsForce() {
+			y.Out.Notef("this sync would delete most documents of the website, which requires --force")
+		}
+	})
+}
+
+// pollInterval is the time between two looks at a run.
+const pollInterval = 500 * time.Millisecond
+
+// await follows a run to its end, and then its documents.
+func (y *SiteSync) await(ctx context.Context, name string, number int64) error {
+	run, err := y.ended(ctx, name, number)
+	if err != nil {
+		return err
+	}
+	if err := y.Out.Show(run, nil, func() { printSiteRun(y.Out, run) }); err != nil {
+		return err
+	}
+	return awaitSourceDocuments(ctx, y.Session, run, sourceLabels{y.Kb, "site", resource.LastSegment(name), "page"}, func() (syncedSource, error) {
+		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.GetSite, &granaryv1.GetSiteRequest{Name: name})
+		return res.GetSite(), err
+	})
+}
+
+// ended answers with a run when it is over.
+func (y *SiteSync) ended(ctx context.Context, name string, number int64) (*granaryv1.SiteRun, error) {
+	said := int32(-1)
+	for {
+		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range res.GetRuns() {
+			switch {
+			case r.GetNumber() != number:
+			case r.GetEndTime() != nil:
+				return r, nil
+			case y.Out.ErrTTY && r.GetListedCount() > 0 && r.GetDoneCount() != said:
+				said = r.GetDoneCount()
+				y.Out.Notef("%d of %d pages", said, r.GetListedCount())
+			}
+		}
+		if err := y.Session.Sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// sourceLabels are the words that messages use for a site or a connector.
+type sourceLabels struct{ kb, kind, id, item string }
+
+// awaitSourceDocuments waits until no document of a source is being processed. It fails if the run or a document did.
+func awaitSourceDocuments(ctx context.Context, s *cmdutil.Session, run syncRun, l sourceLabels, get func() (syncedSource, error)) error {
+	source, err := get()
+	for err == nil && !resource.AllTerminal(source.GetDocumentCounts()) {
+		if err = s.Sleep(ctx, pollInterval); err == nil {
+			source, err = get()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	switch failed := source.GetDocumentCounts()["FAILED"]; {
+	case run.GetError() != nil:
+		return &cmdutil.Failure{Message: fmt.Sprintf("run %d of %s %s did not complete", run.GetNumber(), l.kind, l.id)}
+	case run.GetFailedCount() > 0:
+		return &cmdutil.Failure{Message: output.Plural(int(run.GetFailedCount()), l.item) + " failed"}
+	case failed > 0:
+		return &cmdutil.Failure{Message: output.Plural(int(failed), "document") + " of the " + l.kind + " could not be processed",
+			Notes: []string{"list them with: granary doc list " + resource.KBID(l.kb) + " --state failed"}}
+	}
+	return nil
+}

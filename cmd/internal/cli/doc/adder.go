@@ -1,0 +1,221 @@
+package doc
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// adder adds sources with some at a time.
+type adder struct {
+	session  *cmdutil.Session
+	options  addOptions
+	template *granaryv1.DocumentSpec
+	kb       string
+	show     *display
+
+	mu                                sync.Mutex
+	added, changed, unchanged, failed int
+	updated, moved, removed           int
+	fatal                             error // what no source can succeed after
+}
+
+func (ad *adder) run(ctx context.Context, set *sourceSet) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := ad.session.CheckRuleSupport(ctx, ad.template.GetAccess()); err != nil {
+		return err
+	}
+	var waiting *waiter
+	if ad.options.wait {
+		waiting = newWaiter(ad.session, ad.kb, ad.show)
+		// Events are followed from before the first document on, so that none is missed.
+		waiting.start(ctx)
+		defer waiting.stop()
+	}
+	todo, err := ad.plan(ctx, set)
+	if err != nil {
+		return err
+	}
+	if ad.options.dryRun {
+		return ad.dryRun(ctx, set, todo)
+	}
+	sources := len(todo.steps)
+	ad.show.total(sources, ad.options.wait)
+	ad.sendAll(ctx, todo.steps, waiting)
+	err = ad.fatal
+	if err == nil && ctx.Err() == nil {
+		err = ad.remove(ctx, todo.gone)
+	}
+	if waiting != nil && ctx.Err() == nil && err == nil {
+		err = waiting.waitWithMembers(ctx)
+	}
+	ad.show.close()
+	if ctx.Err() != nil {
+		return ad.interrupted(sources, waiting, ctx.Err())
+	}
+	if ad.fatal == nil || ad.done() > 0 {
+		ad.summary(waiting)
+	}
+	switch {
+	case err != nil:
+		return err
+	case ad.failed > 0:
+		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d sources were not added", ad.failed, sources)}
+	case waiting != nil && waiting.failed > 0:
+		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed", waiting.failed, waiting.failed+waiting.ready)}
+	}
+	return nil
+}
+
+// sendAll sends the sources until there are no more or one met what all others
+// would meet too.
+func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	work := make(chan step)
+	var workers sync.WaitGroup
+	for range min(ad.options.concurrency, len(steps)) {
+		workers.Go(func() {
+			for src := range work {
+				if !ad.send(ctx, src, waiting) {
+					cancel()
+				}
+			}
+		})
+	}
+	for _, src := range steps {
+		select {
+		case work <- src:
+			continue
+		case <-ctx.Done():
+		}
+		break
+	}
+	close(work)
+	workers.Wait()
+}
+
+// send does what a step says and reports what became of it. It answers false when
+// there is no sense in doing others.
+func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
+	verb, added, err := ad.do(ctx, s)
+	if err != nil {
+		if ctx.Err() != nil {
+			return false
+		}
+		if ad.session.IsFatal(err) {
+			ad.mu.Lock()
+			defer ad.mu.Unlock()
+			ad.fatal = err
+			return false
+		}
+		ad.count(&ad.failed)
+		ad.show.failed(s.name, ad.session.Explain(ctx, err))
+		return true
+	}
+	switch verb {
+	case "unchanged":
+		ad.count(&ad.unchanged)
+	case "updated":
+		ad.count(&ad.updated)
+	case "moved":
+		ad.count(&ad.moved)
+	case "new version":
+		ad.count(&ad.changed)
+	default:
+		ad.count(&ad.added)
+	}
+	ad.show.accepted(verb, s.name, added)
+	if waiting != nil {
+		waiting.expect(s.name, added)
+	}
+	return true
+}
+
+// do tells the server what is known of a source, or sends it, or both.
+func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, err error) {
+	if s.doc != nil {
+		verb, added, err = ad.keep(ctx, s)
+		if !s.send && !isConflict(err) || err != nil && !isConflict(err) {
+			return verb, added, err
+		}
+	}
+	added, err = addSource(ctx, ad.session, s.spec(ad.template), s.source)
+	switch {
+	case added.updated:
+		verb = "updated"
+	case added.duplicate:
+		verb = "unchanged"
+	case added.document.GetVersion() > 1:
+		verb = "new version"
+	default:
+		verb = "added"
+	}
+	return verb, added, err
+}
+
+func (ad *adder) count(n *int) {
+	ad.mu.Lock()
+	defer ad.mu.Unlock()
+	*n++
+}
+
+// done counts the sources that the server has.
+func (ad *adder) done() int { return ad.added + ad.changed + ad.unchanged + ad.updated + ad.moved }
+
+// summary says on standard error how it went.
+func (ad *adder) summary(waiting *waiter) {
+	same := 0 // pages of which only fetching them again told
+	if waiting != nil {
+		same = waiting.same
+	}
+	text := fmt.Sprintf("%d added, %d new versions, %d unchanged, %d failed", ad.added, ad.changed-same, ad.unchanged+same, ad.failed)
+	for _, more := range []struct {
+		n    int
+		what string
+	}{{ad.updated, "updated"}, {ad.moved, "moved"}, {ad.removed, "removed"}} {
+		if more.n > 0 {
+			text += fmt.Sprintf(", %d %s", more.n, more.what)
+		}
+	}
+	if waiting != nil {
+		text += fmt.Sprintf("; %d processed, %d not processed", waiting.ready, waiting.failed)
+	}
+	ad.show.out.Notef("%s", text)
+}
+
+// maxDisplayName is the longest display name the API takes, in characters.
+const maxDisplayName = 1024
+
+// tail is the last n characters of text.
+func tail(text string, n int) string {
+	runes := []rune(text)
+	if len(runes) <= n {
+		return text
+	}
+	return string(runes[len(runes)-n:])
+}
+
+// interrupted says what goes on without a `doc add` that was ended early, and what does not.
+func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
+	sent := ad.done()
+	f := &cmdutil.Failure{Message: "interrupted", Cause: cause}
+	going := sent
+	if waiting != nil {
+		going = waiting.left()
+	}
+	if going > 0 {
+		f.Notes = append(f.Notes, fmt.Sprintf("the server continues to process %s; check progress with: granary doc list %s",
+			output.Plural(going, "document"), resource.KBID(ad.kb)))
+	}
+	if left := sources - sent - ad.failed; left > 0 {
+		f.Notes = append(f.Notes, fmt.Sprintf("%s not added; run the same command again to resume", output.Plural(left, "source")))
+	}
+	return f
+}

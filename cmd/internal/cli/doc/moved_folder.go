@@ -1,0 +1,119 @@
+package doc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// follow finds the documents of a folder that nothing is known of, in case it lay elsewhere
+// before: build machines check the same folder out at another path each time. It did if half
+// of its files are known, with the same names below a folder that is not on this machine.
+//
+// Documents of the former folder that have no file in this one are left: that folder may be on
+// another machine.
+func (p *planner) follow(ctx context.Context, to sourceRoot) ([]*granaryv1.Document, error) {
+	former, err := p.formerly(ctx, to)
+	if err != nil || former == "" {
+		return nil, err
+	}
+	all, err := cmdutil.ListAll(ctx, p.session, p.session.Docs.ListDocuments,
+		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize, OriginPrefix: former})
+	if err != nil {
+		return nil, err
+	}
+	var here []*granaryv1.Document
+	for _, d := range all.GetDocuments() {
+		rel, ok := strings.CutPrefix(d.GetOrigin(), former)
+		if !ok || !p.wanted[to.base+rel] {
+			continue
+		}
+		p.was[d.GetName()] = d.GetOrigin()
+		d.Origin = to.base + rel
+		here = append(here, d)
+	}
+	if left := len(all.GetDocuments()) - len(here); left > 0 {
+		p.notes = append(p.notes, fmt.Sprintf("kept %s from %s, although %s has no matching files; if the folder moved permanently, delete them with: granary sync %s %s --force",
+			output.Plural(left, "document"), former, to.dir, resource.KBID(p.kb), shellWord(localPath(former))))
+	}
+	return here, nil
+}
+
+// formerly is the origin of the folder that a place was before; "" if there is none.
+func (p *planner) formerly(ctx context.Context, now sourceRoot) (string, error) {
+	req := &granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize}
+	names := map[string][]string{} // below the folder, by hash
+	files := 0
+	for _, src := range p.set.list {
+		rel, ok := strings.CutPrefix(src.from, now.base)
+		if !ok || src.file == "" || files == cmdutil.PageSize {
+			continue
+		}
+		sum, err := src.sum()
+		if err != nil {
+			continue
+		}
+		if files++; names[sum] == nil {
+			req.Sha256 = append(req.Sha256, sum)
+		}
+		names[sum] = append(names[sum], rel)
+	}
+	if files == 0 {
+		return "", ctx.Err()
+	}
+	all, err := cmdutil.ListAll(ctx, p.session, p.session.Docs.ListDocuments, req)
+	votes := map[string]int{}
+	for _, d := range all.GetDocuments() {
+		for _, rel := range names[d.GetSha256()] {
+			if root, ok := strings.CutSuffix(d.GetOrigin(), "/"+rel); ok {
+				votes[root+"/"]++
+			}
+		}
+	}
+	for root, n := range votes {
+		if 2*n > files && isGone(localPath(root)) {
+			return root, err
+		}
+	}
+	return "", err
+}
+
+// localPath is the folder or file that an origin of this kind of machine names; "" for others.
+func localPath(origin string) string {
+	rest, ok := strings.CutPrefix(origin, "file://")
+	path, err := url.PathUnescape(rest)
+	if !ok || err != nil {
+		return ""
+	}
+	if runtime.GOOS == "windows" {
+		path = strings.TrimPrefix(path, "/") // before the drive
+	}
+	return filepath.Clean(filepath.FromSlash(path))
+}
+
+func isGone(path string) bool {
+	_, err := os.Lstat(path)
+	return path != "" && errors.Is(err, fs.ErrNotExist)
+}
+
+// shellWord is text as one word for a shell.
+func shellWord(text string) string {
+	plain := func(r rune) bool {
+		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-+:@", r)
+	}
+	if text != "" && strings.IndexFunc(text, func(r rune) bool { return !plain(r) }) < 0 {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

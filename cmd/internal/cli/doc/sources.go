@@ -1,0 +1,263 @@
+package doc
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/client/sources"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// source is one thing to add.
+type source struct {
+	name string // shown to people; a path with slashes, or a URL
+	id   string // document id, "" to leave it to the server
+	from string // origin: where the document comes from; "" for the server to say
+	file string // path of a file
+	url  string
+	data []byte // standard input, read before
+	err  error  // why it cannot be added
+
+	named bool   // the name was chosen, not taken from a path
+	hash  string // of the bytes, where they may be known
+}
+
+// sourceSet is what the arguments of doc add stand for.
+type sourceSet struct {
+	list        []source
+	places      []sourceRoot // folders that files are taken from
+	hidden      int          // files of folders left out because they are hidden or system files
+	unsupported int          // files of folders left out for their extension, links and devices
+	seen        map[string]bool
+	origin      string // said to be the origin of what is added, instead of its path
+	emptied     bool   // a folder that is not there counts as an empty one
+}
+
+// expand turns arguments into sources: files, folders, globs, URLs and "-".
+// An argument that cannot be read becomes a source with an error, so that it
+// does not stop the others.
+func (set *sourceSet) expand(args []string, stdin func() ([]byte, error), recursive bool) {
+	set.seen = map[string]bool{}
+	for _, arg := range args {
+		switch {
+		case arg == "-":
+			data, err := stdin()
+			set.list = append(set.list, source{name: "stdin", from: set.origin, data: data, err: err})
+		case strings.HasPrefix(arg, "http://"), strings.HasPrefix(arg, "https://"):
+			set.addURL(arg)
+		default:
+			set.addPath(arg, recursive)
+		}
+	}
+}
+
+// add takes a source, once however often it is named.
+func (set *sourceSet) add(s source) {
+	if key := cmp.Or(s.from, s.url); !set.seen[key] {
+		set.seen[key] = true
+		set.list = append(set.list, s)
+	}
+}
+
+// choose gives a source the id and the name that somebody chose. A chosen id says which document
+// it is, wherever the source lies.
+func (src *source) choose(id, name string) {
+	if id != "" {
+		src.id, src.from = id, ""
+	}
+	if name != "" {
+		src.name, src.named = name, true
+	}
+}
+
+func (set *sourceSet) addURL(raw string) {
+	u, err := url.Parse(raw)
+	if err != nil || u.Host == "" {
+		set.list = append(set.list, source{name: raw, err: fmt.Errorf("not a valid URL")})
+		return
+	}
+	name := u.Redacted() // a password stays out of names and ids
+	set.add(source{name: name, id: sources.ID(name), url: raw})
+}
+
+// addPath adds a file, a folder or, if there is no such file, what a glob matches.
+func (set *sourceSet) addPath(arg string, recursive bool) {
+	info, err := os.Stat(arg)
+	if err != nil && strings.ContainsAny(arg, "*?[") {
+		set.addGlob(arg, recursive)
+		return
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && set.emptied:
+		set.place(arg, true)
+	case err != nil:
+		set.list = append(set.list, source{name: filepath.ToSlash(arg), err: err})
+	case info.IsDir():
+		set.addFolder(arg, recursive)
+	default:
+		// What is named on the command line is added whatever it looks like.
+		p := set.place(filepath.Dir(arg), false)
+		set.addFile(p, filepath.Base(arg), sources.DisplayPath(arg))
+	}
+}
+
+// place notes that all of a folder is added, or files in it.
+func (set *sourceSet) place(dir string, whole bool) sourceRoot {
+	p := newSourceRoot(dir, set.origin)
+	p.whole = whole
+	for i, there := range set.places {
+		if there.base == p.base {
+			set.places[i].whole = there.whole || whole
+			return p
+		}
+	}
+	set.places = append(set.places, p)
+	return p
+}
+
+func (set *sourceSet) addGlob(pattern string, recursive bool) {
+	matches, err := filepath.Glob(pattern)
+	if err == nil && len(matches) == 0 {
+		err = fmt.Errorf("no files match the pattern")
+	}
+	if err != nil {
+		set.list = append(set.list, source{name: filepath.ToSlash(pattern), err: err})
+		return
+	}
+	for _, match := range matches {
+		// As in a shell, * does not match a leading dot.
+		if isHidden(filepath.Base(match)) && !isHidden(filepath.Base(pattern)) || sources.IsSystem(filepath.Base(match)) {
+			set.hidden++
+			continue
+		}
+		set.addPath(match, recursive)
+	}
+}
+
+// addFolder adds the files of a folder. Symbolic links inside are left out: a
+// folder from somebody else could point them at anything.
+func (set *sourceSet) addFolder(root string, recursive bool) {
+	p := set.place(root, true)
+	root = p.dir
+	// The callback fails never: what cannot be read becomes a source with an error.
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		rel, relErr := filepath.Rel(root, path)
+		if relErr != nil {
+			rel = path
+		}
+		name := filepath.ToSlash(rel)
+		if err != nil {
+			set.list = append(set.list, source{name: name, err: err})
+			return nil
+		}
+		if path == root {
+			return nil
+		}
+		if entry.IsDir() {
+			if !recursive || isHidden(entry.Name()) || entry.Name() == "node_modules" || sources.IsSystem(entry.Name()) {
+				return fs.SkipDir
+			}
+			return nil
+		}
+		switch {
+		case isHidden(entry.Name()), sources.IsSystem(entry.Name()):
+			set.hidden++
+		case !entry.Type().IsRegular(), sources.Unsupported(entry.Name()):
+			set.unsupported++
+		default:
+			set.addFile(p, rel, name)
+		}
+		return nil
+	})
+}
+
+func (set *sourceSet) addFile(p sourceRoot, rel, name string) {
+	set.add(source{name: sources.Normalize(name), id: sources.ID(name), from: p.origin(rel), file: filepath.Join(p.dir, rel)})
+}
+
+func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
+
+// spec returns the source's own copy of template, with a new request id.
+func (src source) spec(template *granaryv1.DocumentSpec) *granaryv1.DocumentSpec {
+	spec := proto.CloneOf(template)
+	spec.DocumentId, spec.DisplayName, spec.Origin, spec.RequestId = src.id, tail(src.name, maxDisplayName), src.from, cmdutil.RequestID()
+	return spec
+}
+
+// sum is the hash of the source's bytes.
+func (src source) sum() (string, error) {
+	body, err := src.open()
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = body.Close() }()
+	h := sha256.New()
+	if _, err := io.Copy(h, body); err != nil {
+		return "", err
+	}
+	return hex.EncodeToString(h.Sum(nil)), nil
+}
+
+// read gives all bytes of a source.
+func (src source) read() ([]byte, error) {
+	body, err := src.open()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = body.Close() }() // of a reader: nothing is lost
+	data, err := io.ReadAll(io.LimitReader(body, inlineMost+1))
+	if err == nil && len(data) > inlineMost {
+		err = errors.New("the file grew while it was being read; run the command again")
+	}
+	return data, err
+}
+
+// check reports why the source cannot be uploaded, as far as that is known without a server.
+func (src source) check() error {
+	if src.err != nil {
+		return src.err
+	}
+	size, err := src.size()
+	if err != nil {
+		return err
+	}
+	if size > maxUpload {
+		return tooLarge(size)
+	}
+	body, err := src.open()
+	if err != nil {
+		return err
+	}
+	return body.Close()
+}
+
+func (src source) open() (io.ReadCloser, error) {
+	if src.file == "" {
+		return io.NopCloser(bytes.NewReader(src.data)), nil
+	}
+	return os.Open(src.file)
+}
+
+func (src source) size() (int64, error) {
+	if src.file == "" {
+		return int64(len(src.data)), nil
+	}
+	info, err := os.Stat(src.file)
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}

@@ -1,0 +1,83 @@
+package doc
+
+import (
+	"context"
+	"path"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// keep makes a document that has the bytes of its source already say the right things about
+// it. No bytes travel.
+func (ad *adder) keep(ctx context.Context, s step) (verb string, added addition, err error) {
+	verb = "unchanged"
+	req := ad.description(s)
+	doc := s.doc
+	if len(req.GetUpdateMask().GetPaths()) > 0 {
+		res, err := cmdutil.CallWithRetry(ctx, ad.session, ad.session.Docs.UpdateDocument, req)
+		if err != nil {
+			return "", addition{}, err
+		}
+		doc = res.GetDocument()
+		switch {
+		case s.was != "":
+			verb = "moved"
+		case doc.GetRevision() != s.doc.GetRevision():
+			verb = "updated"
+		}
+	}
+	return verb, addition{document: doc, duplicate: true,
+		response: &granaryv1.CreateDocumentResponse{Document: doc, Duplicate: true, Updated: verb != "unchanged"}}, nil
+}
+
+// description is what is to be said of a document: where it comes from when its file was
+// moved, and what the command line gives.
+func (ad *adder) description(s step) *granaryv1.UpdateDocumentRequest {
+	d := &granaryv1.Document{Name: s.doc.GetName()}
+	mask := &fieldmaskpb.FieldMask{}
+	if s.was != "" {
+		d.Origin = s.from
+		mask.Paths = append(mask.Paths, "origin")
+	}
+	// A name that somebody chose stays when the file is moved.
+	followed := path.Base(s.doc.GetDisplayName()) == baseOf(s.was)
+	if name := tail(s.name, maxDisplayName); name != s.doc.GetDisplayName() && (s.named || s.was != "" && followed) {
+		d.DisplayName = name
+		mask.Paths = append(mask.Paths, "display_name")
+	}
+	if t := ad.template; len(t.GetMetadata())+len(t.GetTypedMetadata()) > 0 {
+		d.Metadata, d.TypedMetadata = t.GetMetadata(), t.GetTypedMetadata()
+		mask.Paths = append(mask.Paths, "metadata", "typed_metadata")
+	}
+	if d.DocumentTime = ad.template.GetDocumentTime(); d.GetDocumentTime() != nil {
+		mask.Paths = append(mask.Paths, "document_time")
+	}
+	if d.Access = ad.template.GetAccess(); d.GetAccess() != nil {
+		mask.Paths = append(mask.Paths, "access")
+	}
+	switch e := ad.template.GetExpiration().(type) {
+	case *granaryv1.DocumentSpec_ExpireTime:
+		d.ExpireTime = e.ExpireTime
+		mask.Paths = append(mask.Paths, "expire_time")
+	case *granaryv1.DocumentSpec_Ttl:
+		d.ExpireTime = timestamppb.New(time.Now().Add(e.Ttl.AsDuration()))
+		mask.Paths = append(mask.Paths, "expire_time")
+	}
+	return &granaryv1.UpdateDocumentRequest{Document: d, UpdateMask: mask, RequestId: cmdutil.RequestID()}
+}
+
+// isConflict reports whether somebody changed what the plan was made of: then the source is
+// sent, and the server decides.
+func isConflict(err error) bool {
+	switch connect.CodeOf(err) {
+	case connect.CodeNotFound, connect.CodeAlreadyExists, connect.CodeFailedPrecondition:
+		return cmdutil.ReasonOf(err) != "KNOWLEDGE_BASE_NOT_FOUND"
+	}
+	return false
+}

@@ -1,0 +1,183 @@
+package doc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	// maxUpload is the most bytes the API takes for one document of any tenant.
+	maxUpload = settings.MaxFileBytes
+	// uploadPart is one message of a streamed upload, the most the API takes.
+	uploadPart = 1 << 20
+	// slowestUpload, in bytes a second, is what the time limit of an upload allows for.
+	slowestUpload = 64 << 10
+)
+
+// addition is what the server answered to an added document.
+type addition struct {
+	document  *granaryv1.Document
+	duplicate bool // the document was there with the same bytes
+	updated   bool // but what is said of it is new
+	response  proto.Message
+}
+
+// addSource adds a source, trying again where that is safe: each try has the same
+// request id. Streaming is left for parts where the way to the server does not
+// carry it.
+func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source) (addition, error) {
+	if src.err != nil {
+		return addition{}, src.err
+	}
+	if src.url != "" {
+		return createDocument(ctx, s, &granaryv1.CreateDocumentRequest{
+			Spec: spec, Source: &granaryv1.CreateDocumentRequest_Url{Url: src.url},
+		})
+	}
+	size, err := src.size()
+	if err != nil {
+		return addition{}, err
+	}
+	if size > maxUpload {
+		return addition{}, tooLarge(size)
+	}
+	if !s.CannotStream.Load() {
+		var added addition
+		err := s.Retry(ctx, func(ctx context.Context) (err error) {
+			added, err = streamSource(ctx, s, spec, src, size)
+			return err
+		})
+		if !errors.Is(err, errNoStreaming) {
+			return added, err
+		}
+		s.CannotStream.Store(true)
+	}
+	return addInParts(ctx, s, spec, src)
+}
+
+func tooLarge(size int64) error {
+	return &cmdutil.Failure{Reason: kb.ReasonUploadTooLarge, Message: fmt.Sprintf("the file has %d bytes; the maximum is %d", size, maxUpload)}
+}
+
+// readStdin reads all of standard input, which cannot be read twice, for
+// retries.
+func readStdin(r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxUpload+1))
+	if err == nil && len(data) > maxUpload {
+		err = &cmdutil.Failure{Reason: kb.ReasonUploadTooLarge, Message: fmt.Sprintf("the input exceeds the maximum of %d bytes", maxUpload)}
+	}
+	return data, err
+}
+
+// errNoStreaming says that a streamed request did not get through as such.
+var errNoStreaming = errors.New("the server does not accept streaming uploads")
+
+// streamSource sends a source by UploadDocument.
+func streamSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source, size int64) (addition, error) {
+	body, err := src.open()
+	if err != nil {
+		return addition{}, err
+	}
+	defer func() { _ = body.Close() }()
+	// Ending ctx, on any return, abandons an unfinished stream: half a file is never taken for one.
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/slowestUpload)*time.Second)
+	defer cancel()
+	ctx, _ = connect.NewClientContext(ctx)
+	stream, err := s.Docs.UploadDocument(ctx)
+	if err != nil {
+		return addition{}, err
+	}
+	err = cmdutil.SendParts(stream.Send, &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}}, body, uploadPart,
+		func(data []byte) *granaryv1.UploadDocumentRequest {
+			return &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: data}}
+		})
+	if err != nil {
+		return addition{}, err
+	}
+	res, err := stream.CloseAndReceive()
+	if err != nil {
+		if refusedStreaming(ctx, err) {
+			err = errNoStreaming
+		}
+		return addition{}, err
+	}
+	return addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}, nil
+}
+
+// refusedStreaming reports whether an upload failed for being streamed: the
+// method is not there, or something on the way wants to know the length first.
+func refusedStreaming(ctx context.Context, err error) bool {
+	var rpc *connect.Error
+	if !errors.As(err, &rpc) {
+		return false
+	}
+	if rpc.Code() == connect.CodeUnimplemented {
+		return true
+	}
+	info, ok := connecthttp.ClientInfoForContext(ctx)
+	if !ok {
+		return false
+	}
+	switch info.ResponseStatus() {
+	case http.StatusLengthRequired, http.StatusUnsupportedMediaType, http.StatusNotImplemented, http.StatusHTTPVersionNotSupported:
+		return true
+	}
+	return false
+}
+
+// addInParts sends a source by AppendUpload and creates the document of it.
+func addInParts(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source) (addition, error) {
+	token, err := uploadParts(ctx, s, src)
+	if err != nil {
+		return addition{}, err
+	}
+	return createDocument(ctx, s, &granaryv1.CreateDocumentRequest{
+		Spec: spec, Source: &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token},
+	})
+}
+
+// uploadParts sends the bytes of a source by AppendUpload.
+func uploadParts(ctx context.Context, s *cmdutil.Session, src source) (token string, err error) {
+	body, err := src.open()
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = body.Close() }()
+	part := make([]byte, uploadPart)
+	for last := false; !last; {
+		n, readErr := io.ReadFull(body, part)
+		switch {
+		case errors.Is(readErr, io.EOF), errors.Is(readErr, io.ErrUnexpectedEOF):
+			last = true
+		case readErr != nil:
+			return "", readErr
+		}
+		if n == 0 && token != "" {
+			break
+		}
+		res, err := cmdutil.CallWithRetry(ctx, s, s.Docs.AppendUpload, &granaryv1.AppendUploadRequest{UploadToken: token, Data: part[:n]})
+		if err != nil {
+			return "", err
+		}
+		token = res.GetUploadToken()
+	}
+	return token, nil
+}
+
+func createDocument(ctx context.Context, s *cmdutil.Session, req *granaryv1.CreateDocumentRequest) (addition, error) {
+	res, err := cmdutil.CallWithRetry(ctx, s, s.Docs.CreateDocument, req)
+	return addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}, err
+}

@@ -1,0 +1,160 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// idleTimeout is how long a model may need for its next words, unless --timeout says otherwise: the
+// server has limits of its own, which tell more.
+const idleTimeout = 10 * time.Minute
+
+// NewAskCmd returns the command "granary ask".
+func NewAskCmd(a *cmdutil.App) *cobra.Command {
+	cmd := a.WithClientFlags(&cobra.Command{
+		Use:   "ask KB QUESTION...",
+		Short: "Answer a question from a knowledge base, with citations (RAG)",
+		Long: `Searches the knowledge base and has the server's LLM write an answer from the results. Each sentence
+is followed by the numbers of the passages it cites, or by "(no source)". The cited passages are
+listed below the answer. If no passage answers the question, the closest matches are listed instead.`,
+		Example: `  granary ask handbook "how do I take parental leave?"
+  granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027' --top 20
+  granary ask handbook,tickets:0.5 "why does the VPN drop?"
+  granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
+		Args: cmdutil.MinArgs("KB", "QUESTION"),
+	})
+	req := &granaryv1.AskRequest{}
+	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
+	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
+	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
+	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
+	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
+	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
+	set := cmdutil.AddSettings(cmd, "retrieval.")
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
+		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
+			return err
+		}
+		req.Question = strings.Join(args[1:], " ")
+		req.Retrieval, req.AsUser = set.Config.GetRetrieval(), user()
+		wait := idleTimeout
+		if cmd.Flags().Changed("timeout") {
+			wait = s.Timeout
+		}
+		return ask(ctx, s, req, wait, (&reply{Printer: out}).show)
+	})
+	return cmd
+}
+
+// ask asks, and shows each message as it comes. It waits so long for each.
+func ask(ctx context.Context, s *cmdutil.Session, req *granaryv1.AskRequest, wait time.Duration, show func(*granaryv1.AskResponse) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(wait, func() { cancel(context.DeadlineExceeded) })
+	defer watchdog.Stop()
+	stream, err := s.Answers.Ask(ctx, req)
+	if err != nil {
+		return err
+	}
+	err = cmdutil.ReceiveAll(stream, func(m *granaryv1.AskResponse) error {
+		watchdog.Reset(wait)
+		return show(m)
+	})
+	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return err
+}
+
+// reply prints an answer.
+type reply struct {
+	*output.Printer
+	hits   []*granaryv1.Hit
+	cited  []int32 // hits, in the order in which they are named
+	begun  bool
+	joined bool // nothing stands between the last statement and the next one
+}
+
+func (r *reply) show(m *granaryv1.AskResponse) error {
+	switch {
+	case r.JSON:
+		return r.Message(m)
+	case m.GetFound() != nil:
+		nameKnowledgeBases(m.GetFound())
+		noteFailures(r.Printer, m.GetFound())
+		r.hits = m.GetFound().GetHits()
+		noteCorrections(r.Printer, m.GetFound())
+	case m.GetStatement() != nil:
+		r.statement(m.GetStatement())
+	case m.GetEnd() != nil:
+		r.end(m.GetEnd())
+	}
+	return r.WriteErr
+}
+
+// statement prints a statement with the numbers of what it rests on.
+func (r *reply) statement(s *granaryv1.AnswerStatement) {
+	r.begun = true
+	text := output.Sanitize(html.UnescapeString(s.GetText()))
+	said := strings.TrimRight(text, " \t\n")
+	marks, between := "", " "
+	for _, c := range s.GetCitations() {
+		marks += fmt.Sprintf("[%d]", r.cite(c.GetHit()))
+	}
+	if s.GetUncited() {
+		marks = "(no source)"
+	}
+	if strings.HasSuffix(said, "```") || strings.HasSuffix(said, "|") {
+		between = "\n"
+	}
+	if r.joined {
+		said = " " + said
+	}
+	behind := text[len(strings.TrimRight(text, " \t\n")):]
+	r.joined = behind == ""
+	r.Printf("%s%s%s%s", said, between, r.Paint(output.Cyan, marks), behind)
+}
+
+// cite returns the number of a hit.
+func (r *reply) cite(hit int32) int {
+	if !slices.Contains(r.cited, hit) {
+		r.cited = append(r.cited, hit)
+	}
+	return slices.Index(r.cited, hit) + 1
+}
+
+// end prints what the numbers stand for or, without an answer, what was found instead.
+func (r *reply) end(e *granaryv1.AnswerEnd) {
+	if r.begun {
+		r.Printf("\n\n")
+	}
+	if e.GetCutShort() {
+		r.Notef("note: the answer was truncated at the length limit")
+	}
+	if e.GetMessage() != "" {
+		r.Notef("note: %s", output.OneLine(e.GetMessage()))
+	}
+	if e.GetOutcome() == granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
+		for i := range r.hits {
+			r.cite(int32(i + 1))
+		}
+	}
+	for i, hit := range r.cited {
+		if hit < 1 || int(hit) > len(r.hits) {
+			continue // from a server that does not keep its word
+		}
+		h := r.hits[hit-1]
+		r.Printf("%s %s  %s\n", r.Paint(output.Cyan, fmt.Sprintf("[%d]", i+1)), r.Paint(output.Bold, hitName(h)), r.Paint(output.Dim, strings.Join(hitPlace(h), " · ")))
+	}
+}

@@ -1,0 +1,59 @@
+package search
+
+import (
+	"html"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/cmd/internal/cli/output"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// snippetRunes is how much of a hit is shown when the server has chosen nothing.
+const snippetRunes = 280
+
+// formatSnippet is what of a hit's text the server shows, in one line, with what matched in
+// bold and an ellipsis at an end where there is more.
+func formatSnippet(o *output.Printer, h *granaryv1.Hit) string {
+	text := output.OneLine(h.GetText())
+	if h.GetSnippetHtml() == "" {
+		return output.Truncate(text, snippetRunes)
+	}
+	var b, bare strings.Builder
+	for i, part := range strings.Split(h.GetSnippetHtml(), "<mark>") {
+		matched, rest, _ := strings.Cut(part, "</mark>")
+		if i == 0 {
+			matched, rest = "", part
+		}
+		matched, rest = spaced(matched), spaced(rest)
+		b.WriteString(o.Paint(output.Bold, matched) + rest)
+		bare.WriteString(matched + rest)
+	}
+	out := b.String()
+	shown := output.OneLine(bare.String())
+	if !strings.HasPrefix(text, shown) {
+		out = "… " + out
+	}
+	if !strings.HasSuffix(text, shown) {
+		out += " …"
+	}
+	return out
+}
+
+// spaced is a piece of HTML as text without control characters, its white space
+// collapsed but not taken off the ends.
+func spaced(piece string) string {
+	piece = html.UnescapeString(piece)
+	space := false
+	return strings.Map(func(r rune) rune {
+		before := space
+		space = unicode.IsSpace(r)
+		switch {
+		case space && before || !space && output.IsControl(r):
+			return -1
+		case space:
+			return ' '
+		}
+		return r
+	}, piece)
+}
