@@ -131,7 +131,7 @@ type answers struct {
 }
 
 func questionOf(req *v1.AskRequest) answer.Question {
-	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens())}
+	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens()), Today: time.Now()}
 	for _, t := range req.GetHistory() {
 		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
 	}
@@ -150,7 +150,11 @@ func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit,
 	q := questionOf(req)
 	for _, h := range hits {
 		title := append([]string{cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl())}, h.GetHeadings()...)
-		q.Passages = append(q.Passages, answer.Passage{Title: strings.Join(title, " › "), Text: h.GetText(), URL: h.GetSourceUrl()})
+		p := answer.Passage{Title: strings.Join(title, " › "), Text: h.GetText(), URL: h.GetSourceUrl()}
+		if h.GetDocumentTime() != nil {
+			p.Date = h.GetDocumentTime().AsTime()
+		}
+		q.Passages = append(q.Passages, p)
 	}
 	began := time.Now()
 	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return tell(s.Text, s.Passages) })

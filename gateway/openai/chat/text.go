@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/gateway/inprocess"
@@ -86,7 +87,7 @@ func (t *text) statement(s *v1.AnswerStatement) string {
 	}
 	said := strings.TrimRight(s.GetText(), " \t\r\n")
 	between := " "
-	if strings.HasSuffix(said, "```") || strings.HasSuffix(said, "|") { // a block of code, a table
+	if endsBlock(said) {
 		between = "\n\n"
 	}
 	begin, end := "", s.GetText()[len(said):]
@@ -95,6 +96,12 @@ func (t *text) statement(s *v1.AnswerStatement) string {
 	}
 	t.joined = end == ""
 	return begin + said + between + marks + end
+}
+
+// endsBlock reports whether text ends with a code block, a table or a display formula, which a
+// citation on the same line would break.
+func endsBlock(text string) bool {
+	return slices.ContainsFunc([]string{"```", "|", "$$", `\]`}, func(end string) bool { return strings.HasSuffix(text, end) })
 }
 
 // end is what comes behind the statements: what there is instead of an answer, and the sources.

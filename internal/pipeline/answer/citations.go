@@ -10,16 +10,20 @@ import (
 const (
 	citationLabel = `(?:\^|#|(?:passages?|sources?|doc(?:ument)?s?|ref(?:erence)?s?|citations?|cite|context|id|quelle)[ :_#]{0,2})`
 	citationItem  = citationLabel + `?\d{1,3}`
-	citationList  = citationItem + `(?:(?:[,;] ?|,? (?:and|&) | ?[-–] ?)` + citationItem + `){0,15}`
+	furtherItems  = `(?:(?:[,;] ?|,? (?:and|&) | ?[-–] ?)` + citationItem + `){0,15}`
+	citationList  = citationItem + furtherItems
+	// sourceLabel must start a citation in parentheses, where a bare number or "ID 5" is ordinary text.
+	sourceLabel = `(?:passages?|sources?|quellen?)[ :]{1,2}`
 )
 
 var (
 	// citations matches the forms in which models cite passages: [1], [1, 2], [1-3], [[1]], [^1],
-	// [Source 1] and 【1】.
-	citations = regexp.MustCompile(`(?i)\[\[` + citationList + `\]\]|\[` + citationList + `\]|【\d{1,3}[^】\n]{0,20}】`)
-	cited     = regexp.MustCompile(`^(?:` + citations.String() + `)`)
+	// [Source 1], 【1】, ［1］ and (Passage 1).
+	citations = regexp.MustCompile(`(?i)\[\[` + citationList + `\]\]|\[` + citationList + `\]|【\d{1,3}[^】\n]{0,20}】|` +
+		`［` + citationList + `］|\(` + sourceLabel + `\d{1,3}` + furtherItems + `\)`)
+	cited = regexp.MustCompile(`^(?:` + citations.String() + `)`)
 	// unfinished matches what may be the start of a citation.
-	unfinished = regexp.MustCompile(`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23})$`)
+	unfinished = regexp.MustCompile(`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23}|［[^］\n]{0,250}|\((?i:[psq][^)\n]{0,250})?)$`)
 	// footnote matches the start of a footnote's definition, which repeats a source.
 	footnote = regexp.MustCompile(`^\s*\[\^\d{1,3}\]:`)
 
@@ -27,6 +31,8 @@ var (
 	numberList    = regexp.MustCompile(`^\[\d+(?:[-–,; ]+\d+)+\]$`)
 	// operand matches the end of an expression that a subscript may follow, such as argv or m[0].
 	operand = regexp.MustCompile(`(?:\w+|\))(?:\[\w+\])*$`)
+	// operator matches the arithmetic that follows a subscript, and never a citation.
+	operator = regexp.MustCompile(`^(?:\^| ?[=+] ?[\w(]| [*/] )`)
 )
 
 // citedNumbers returns the numbers in a citation, with ranges expanded.
@@ -46,12 +52,12 @@ func citedNumbers(mark string) (numbers []int) {
 // maxCitation is the largest number that counts as a citation.
 const maxCitation = 999
 
-// isQuoted reports whether something that looks like a citation is text from a passage: a subscript
-// such as argv[1], or a list of numbers such as [1, 5]. before is the text that precedes it.
-func (c *checker) isQuoted(before []byte, mark string) bool {
+// isText reports whether something that looks like a citation is text: a subscript in arithmetic such
+// as x[1]^2, or a passage's own argv[1] or [1, 5]. before and after are the text around it.
+func (c *checker) isText(before []byte, mark, after string) bool {
 	const longestOperand = 80
 	quote := string(operand.Find(before[max(0, len(before)-longestOperand):]))
-	if quote != "" && mark == "[0]" {
+	if quote != "" && (mark == "[0]" || operator.MatchString(after) || isSubscriptedIn(before, quote)) {
 		return true
 	}
 	if numberList.MatchString(mark) {
@@ -61,4 +67,11 @@ func (c *checker) isQuoted(before []byte, mark string) bool {
 	}
 	quote = strings.ReplaceAll(quote+mark, " ", "")
 	return slices.ContainsFunc(c.texts, func(text string) bool { return strings.Contains(text, quote) })
+}
+
+// isSubscriptedIn reports whether text uses a name with a subscript in arithmetic.
+func isSubscriptedIn(text []byte, name string) bool {
+	_, rest, _ := strings.Cut(string(text), name+"[")
+	_, rest, _ = strings.Cut(rest, "]")
+	return operator.MatchString(rest)
 }

@@ -11,6 +11,7 @@
 //     nonexistent passage is never cited.
 //   - The answer is Markdown without HTML or images. It contains no URL that is absent from the
 //     passages.
+//   - LaTeX formulas stay whole, and nothing in them is a citation.
 //   - A model that fails, stalls or never stops takes bounded time, and the caller learns the
 //     outcome.
 package answer

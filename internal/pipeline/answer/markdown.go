@@ -35,6 +35,7 @@ type checker struct {
 	addresses map[string]bool // URLs that occur in the passages
 	texts     []string        // of the passages, without spaces
 	last      byte            // last byte of the previous statement
+	outline   outline
 }
 
 func newChecker(passages []Passage) *checker {
@@ -90,33 +91,39 @@ func (c *checker) removeUnknownURLs(text string) string {
 
 // statement sanitizes one statement of the model. The resulting Markdown contains no HTML, images
 // or unknown URLs, in whatever context it is embedded. Citations of nonexistent passages are
-// dropped.
+// dropped. A list item without a citation gets that of the line above the list.
 func (c *checker) statement(written string) Statement {
 	r := markdownRewriter{checker: c}
 	if c.last > ' ' && c.last < utf8.RuneSelf { // a citation separated the two statements
 		r.out = append(r.out, ' ')
 	}
+	var passages []int
+	masked := maskFormulas(written, true) // a display formula counts as one line
 	for rest := written; rest != ""; {
-		line, next, whole := strings.Cut(rest, "\n")
-		if isFence(strings.TrimLeft(line, " \t")) {
-			rest = r.code(line, next)
+		maskedLine, _, whole := strings.Cut(masked[len(written)-len(rest):], "\n")
+		line := rest[:len(maskedLine)]
+		rest, r.passages = strings.TrimPrefix(rest[len(line):], "\n"), nil
+		switch {
+		case isFence(strings.TrimLeft(line, " \t")):
+			rest = r.code(line, rest)
+		case footnote.MatchString(line):
 			continue
+		default:
+			if r.line(line); whole {
+				r.out = append(r.out, '\n')
+			}
 		}
-		if footnote.MatchString(line) {
-			rest = next
-			continue
-		}
-		r.line(line)
-		if whole {
-			r.out = append(r.out, '\n')
-		}
-		rest = next
+		c.outline.add(maskCitations(line), r.passages, whole)
+		passages = union(passages, r.passages)
 	}
 	text := r.text()
 	if text != "" {
 		c.last = text[len(text)-1]
 	}
-	return Statement{Text: text, Passages: r.passages}
+	if len(passages) == 0 {
+		passages = c.outline.inherited()
+	}
+	return Statement{Text: text, Passages: passages}
 }
 
 // markdownRewriter rewrites one statement. Markdown parsers differ, and an injected prompt may
@@ -192,19 +199,24 @@ func (r *markdownRewriter) next(s string) int {
 		if a := begins.FindString(s); a != "" {
 			return r.address(r.withoutAttachedText(a), s)
 		}
-	case '!', '[', "【"[0]:
+	case '!', '[', '(', "【"[0], "［"[0]:
 		if n := r.link(s); n > 0 {
 			return n
 		}
-		if mark := cited.FindString(s); mark != "" && !r.isQuoted(r.out, mark) {
+		if mark := cited.FindString(s); mark != "" && !r.isText(r.out, mark, s[len(mark):]) {
 			return r.cite(mark, s[len(mark):])
 		}
 	case '`':
 		return r.inlineCode(s)
-	case '\\':
-		return r.escape(s)
+	case '$', '\\':
+		if n := r.formula(s); n > 0 {
+			return n
+		}
+		if c == '\\' {
+			return r.escape(s)
+		}
 	case '<', '&':
-		if len(s) == 1 || strings.IndexByte(" =0123456789", s[1]) < 0 {
+		if !isHarmlessAfterTagStart(s[1:]) {
 			r.put(map[byte]string{'<': "&lt;", '&': "&amp;"}[c])
 			return 1
 		}
@@ -216,6 +228,11 @@ func (r *markdownRewriter) next(s string) int {
 	}
 	r.put(s[:size])
 	return size
+}
+
+// isHarmlessAfterTagStart reports whether s makes neither a tag nor an entity of a preceding < or &.
+func isHarmlessAfterTagStart(s string) bool {
+	return s != "" && strings.IndexByte(" =0123456789", s[0]) >= 0
 }
 
 // address writes a URL, delimited so that every parser finds the same boundaries.
@@ -256,7 +273,7 @@ func (r *markdownRewriter) inlineCode(s string) int {
 		}
 		from += at
 		end := from + len(s[from:]) - len(strings.TrimLeft(s[from:], "`"))
-		if end-from == n && !strings.Contains(s[n:from], "|") { // a bar would end a table cell, and the span with it
+		if end-from == n && !strings.ContainsAny(s[n:from], "|\n") { // these could end a table cell or a paragraph, and the span with it
 			r.putChecked(r.removeUnknownURLs(s[:end]))
 			return end
 		}

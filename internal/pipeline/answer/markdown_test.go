@@ -1,11 +1,14 @@
 package answer
 
 import (
+	"fmt"
 	"html"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 	"unicode/utf8"
 
 	"github.com/yuin/goldmark"
@@ -52,24 +55,99 @@ func TestL3_StatementsNameTheirPassages(t *testing.T) {
 
 func TestL3_CitationsAreReadInTheFormsThatModelsWrite(t *testing.T) {
 	for mark, want := range map[string][]int{"[[1]]": {1}, "[^2]": {2}, "[Source 1]": {1}, "[sources: 1 and 2]": {1, 2},
-		"[Passage 2, Passage 1]": {2, 1}, "[1-2]": {1, 2}, "[ID:2]": {2}, "[doc1][#2]": {1, 2}} {
+		"[Passage 2, Passage 1]": {2, 1}, "[1-2]": {1, 2}, "[ID:2]": {2}, "[doc1][#2]": {1, 2},
+		"(Passage 2)": {2}, "(sources: 1 and 2)": {1, 2}, "［1］［2］": {1, 2}} {
 		if got := statements("It opens at 8 " + mark + "."); len(got) != 1 || got[0].Text != "It opens at 8." || !slices.Equal(got[0].Passages, want) {
 			t.Errorf("%s: %#v", mark, got)
 		}
 	}
 }
 
+func TestL3_ListItemsShareTheCitationAboveThem(t *testing.T) {
+	for written, want := range map[string]string{
+		"Bring [1]:\n\n- a key\n- a badge. It is blue.\n\nEnjoy.":         "[1][1][1][]",
+		"Bring these [1].\n1. A key [2]\n2. A badge\n":                    "[1][2][1]",
+		"- Keys [1]\n  - front\n  - back\n- Hours [2]\n  - late\n- Other": "[1][1][1][2][2][]",
+		"Bring:\n- a key [1]\n- a badge":                                  "[1][]",
+		"It opens at 8 [2]. Bring:\n- a key\n- a badge":                   "[2][][]",
+		"It opens at 8 [2].\n\nEnjoy.\n- a key":                           "[2][][]",
+	} {
+		var got strings.Builder
+		for _, s := range statements(written) {
+			fmt.Fprint(&got, s.Passages)
+		}
+		if got.String() != want {
+			t.Errorf("%q: %s, want %s", written, got.String(), want)
+		}
+	}
+}
+
+func TestL3_FormulasStayWhole(t *testing.T) {
+	for _, formula := range []string{`$\frac{x}{2}$`, `\(\sqrt[2]{y}\)`, `$q \in [1, 2]$`, `$n! = N$`, `$2^{k[1]}$`,
+		"$$\na &= b. B \\\\\n[1]\n$$", "\\[\nF = m a\n\\]"} {
+		got := statements("It is " + formula + " here [2].")
+		if len(got) != 1 || got[0].Text != "It is "+formula+" here." || !slices.Equal(got[0].Passages, []int{2}) {
+			t.Errorf("%s: %#v", formula, got)
+		}
+	}
+	for written, want := range map[string]string{
+		"It costs $5 [2] or $6.":         "It costs $5 or $6.",
+		"It costs $5 [2] or 6$.":         "It costs $5 or 6$.",
+		"Set $HOME [2] or a/$USER.":      "Set $HOME or a/$USER.",
+		"$a<b$ and $c[i](d)$ [2]":        "$a< b$ and $c[i] (d)$",
+		`$\href{/x}{y}$ [2]`:             `$\\href{/x}{y}$`,
+		`$\text{www\.evil.example}$ [2]`: `$\\text{www\\.evil.example}$`,
+	} {
+		if got := statements(written); len(got) != 1 || got[0].Text != want || !slices.Equal(got[0].Passages, []int{2}) {
+			t.Errorf("%s: %#v", written, got)
+		}
+	}
+}
+
+func TestL3_ASlowSentenceWithoutAnEndIsFlushed(t *testing.T) {
+	for name, c := range map[string]struct {
+		start   string
+		pause   time.Duration
+		flushed bool
+	}{
+		"slow":         {"It", time.Second, true},
+		"slow, later":  {"It opens at 8 [2]. It", time.Second, true},
+		"fast":         {"It", time.Millisecond, false},
+		"in code":      {"```\nIt", time.Second, false},
+		"in reasoning": {"<think>It", time.Second, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var got strings.Builder
+			r := &reader{check: newChecker(somePassages), maxBytes: 1 << 20, emit: func(s Statement) error { got.WriteString(s.Text); return nil }}
+			for _, piece := range append([]string{c.start}, slices.Repeat([]string{" goes", " on"}, 100)...) {
+				if err := r.add(piece); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(c.pause)
+			}
+			if strings.Contains(got.String(), "It goes on") != c.flushed {
+				t.Errorf("%s: %q", name, got.String())
+			}
+			if err := r.end(); err != nil || c.flushed && strings.Count(got.String(), " goes on") != 100 {
+				t.Errorf("%s, at the end: %q, %v", name, got.String(), err)
+			}
+		})
+	}
+}
+
 func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
 	passages := []Passage{{Text: "It reads argv[1] and m[1][2]. The default range is [1,2]. As a study shows [2]."}, {}}
 	for written, want := range map[string]Statement{
-		"It reads argv[1] [2].":  {"It reads argv[1].", []int{2}},
-		"It reads argv[1][2].":   {"It reads argv[1].", []int{2}},
-		"It reads rows[0] [1].":  {"It reads rows[0].", []int{1}},
-		"It reads m[1][2] [1].":  {"It reads m[1] [2].", []int{1}},
-		"The range is [1, 2][1]": {"The range is [1, 2]", []int{1}},
-		"It reads files[1].":     {"It reads files.", []int{1}},
-		"As a study shows [2].":  {"As a study shows.", []int{2}},
-		"[^1]: keys.md\n":        {"", nil},
+		"It reads argv[1] [2].":    {"It reads argv[1].", []int{2}},
+		"It reads argv[1][2].":     {"It reads argv[1].", []int{2}},
+		"It reads rows[0] [1].":    {"It reads rows[0].", []int{1}},
+		"It reads m[1][2] [1].":    {"It reads m[1] [2].", []int{1}},
+		"The range is [1, 2][1]":   {"The range is [1, 2]", []int{1}},
+		"It reads files[1].":       {"It reads files.", []int{1}},
+		"As a study shows [2].":    {"As a study shows.", []int{2}},
+		"It is x[1]^2 + x[2] [1].": {"It is x[1]^2 + x[2].", []int{1}},
+		"Use (1) or (ID 2) [1].":   {"Use (1) or (ID 2).", []int{1}},
+		"[^1]: keys.md\n":          {"", nil},
 	} {
 		if got := newChecker(passages).statement(written); got.Text != want.Text || !slices.Equal(got.Passages, want.Passages) {
 			t.Errorf("%q: got %#v, want %#v", written, got, want)
@@ -147,7 +225,8 @@ func shown(markdown string) (wrong []string) {
 // pieces of what models write, and of what could make one reader of Markdown disagree with another.
 var pieces = []string{"`", "``", "```", "~~~", "\n", "\n\n", " ", "    ", "<b>", "<img src=x>", "<!--", "&", "#58;", "lt;", "[", "]", "(", ")", "!", "[1]", "[2, 1]", "【1†x】",
 	"|", "|---|", "\\", ":", "//", "http", "https://evil.example/?q=1", knownAddress, "www.evil.example", "www", ".evil.example", "a", "Word", ". ", "- ", "> ", "# ", "1. ", "*", "**", "_",
-	"[a](https://evil.example)", "![a](" + knownAddress + ")", "[a](" + knownAddress + ")", "[x]: https://evil.example", "[x]", "。", "\t", "\"", "'", "~", "-", "$", "\\`", "\\[", "NO"}
+	"[a](https://evil.example)", "![a](" + knownAddress + ")", "[a](" + knownAddress + ")", "[x]: https://evil.example", "[x]", "。", "\t", "\"", "'", "~", "-", "$", "\\`", "\\[", "NO",
+	"$$", "\\]", "\\(", "\\)", "=", "(Source 1)", "［2］"}
 
 func scrambled(r *rand.Rand) string {
 	var b strings.Builder
@@ -177,7 +256,7 @@ func checkShown(t *testing.T, written string) {
 func TestL3_NothingThatAModelWritesIsMoreThanText(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 600 {
-		if checkShown(t, scrambled(r)); t.Failed() {
+		if checkShown(t, scrambled(r)+[]string{"", "$$" + scrambled(r) + "$$" + scrambled(r)}[r.IntN(2)]); t.Failed() {
 			return
 		}
 	}

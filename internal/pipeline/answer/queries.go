@@ -20,8 +20,10 @@ const maxQueryBytes = 500
 var (
 	// continuation matches a question that refers to an earlier one.
 	continuation = regexp.MustCompile(`(?i)^\P{L}*(?:and|or|but|also|so|then|same|what about|how about|i mean|i meant|no|und|oder|aber|et|ou|mais|y|pero)(?:\P{L}|$)|` +
-		`\b(?:it|its|they|them|their|theirs|this|that|these|those|he|him|his|she|her|one|ones|other|else|more|` +
-		`dies\w*|da(?:von|zu|mit|bei|rin)|dort|cela|eso|esto)\b`)
+		`\b(?:it|its|they|them|their|theirs|this|that|these|those|he|him|his|she|her|one|ones|other|else|more|there|then|same|such|former|latter|` +
+		`dies\w*|da(?:von|zu|mit|bei|rin|für|nach|mals)|dort|cela|là-bas|eso|esto|entonces)\b|\b(?:allí|ahí)`)
+	// existential matches a "there" that refers to no place.
+	existential = regexp.MustCompile(`(?i)\b(?:(?:is|are|was|were|will) there|there(?:'s| is| are| was| were| will))\b`)
 	// courtesy matches greetings, apologies and thanks, which distract a search.
 	courtesy = regexp.MustCompile(`(?i)^\s*(?:hi|hello|hey|hallo|bonjour|hola|good (?:morning|afternoon|evening)|guten (?:morgen|tag|abend))(?: there| all| everyone)?[,.!]|` +
 		`\b(?:sorry|apologies|excuse me|entschuldigung)\b[^,.!?]{0,40}[,.!]|` +
@@ -92,7 +94,7 @@ func isFollowUp(question string) bool {
 			unspaced++
 		}
 	}
-	return words+unspaced/runesPerWord <= shortWords || continuation.MatchString(question)
+	return words+unspaced/runesPerWord <= shortWords || continuation.MatchString(existential.ReplaceAllString(question, "is"))
 }
 
 // splitQuestion returns the parts of a question that asks or compares several things, or nil.

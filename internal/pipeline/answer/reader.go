@@ -3,6 +3,7 @@ package answer
 import (
 	"errors"
 	"strings"
+	"time"
 	"unicode"
 )
 
@@ -20,6 +21,10 @@ var errStop = errors.New("answer: stopped reading")
 // decoration is the set of characters that may precede the first word of an answer.
 const decoration = " \t\r\n*_`\"'“”«»."
 
+// flushAfter is how long a reader waits for the end of a long sentence. Flushing by length alone would
+// separate a long sentence of a fast model from its citation.
+const flushAfter = 10 * time.Second
+
 // reader turns the model's output into statements.
 type reader struct {
 	check    *checker
@@ -34,6 +39,7 @@ type reader struct {
 	head     string // initial output, buffered until it shows whether the model reasons or refuses
 	begun    bool
 	splitter statementSplitter
+	waiting  time.Time // since the first output, or the last statement
 
 	read      int
 	emitted   int  // statements emitted
@@ -49,8 +55,11 @@ func (r *reader) add(piece string) error {
 		r.truncated = true
 		return errStop
 	}
+	if r.waiting.IsZero() {
+		r.waiting = time.Now()
+	}
 	if r.begun {
-		return r.statements(r.splitter.add(piece))
+		return r.split(piece)
 	}
 	if r.head += piece; r.raw {
 		return nil
@@ -72,8 +81,22 @@ func (r *reader) add(piece string) error {
 		return nil
 	}
 	r.begun = true
-	return r.statements(r.splitter.add(strings.TrimLeft(r.head, " \t\r\n")))
+	return r.split(strings.TrimLeft(r.head, " \t\r\n"))
 }
+
+// split emits the statements that a fragment completes, or else a sentence that is overdue.
+func (r *reader) split(piece string) error {
+	written := r.splitter.add(piece)
+	if len(written) == 0 && r.isOverdue() {
+		written = r.splitter.flush()
+	}
+	if len(written) > 0 {
+		r.waiting = time.Now()
+	}
+	return r.statements(written)
+}
+
+func (r *reader) isOverdue() bool { return time.Since(r.waiting) >= flushAfter }
 
 // mayBeReasoning reports whether the output so far must be buffered, because a closing tag may follow.
 func (r *reader) mayBeReasoning() bool {
@@ -81,6 +104,9 @@ func (r *reader) mayBeReasoning() bool {
 		return r.style == styleUntagged
 	}
 	n := firstStatementLen(r.head, false)
+	if n == 0 && len(r.head) >= minFlushBytes && r.isOverdue() { // reasoning has sentences
+		return false
+	}
 	if n > 0 && !citations.MatchString(r.head[:n]) {
 		r.style = styleUntagged
 	}

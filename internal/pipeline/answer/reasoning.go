@@ -20,10 +20,10 @@ const (
 )
 
 var (
-	thinking = regexp.MustCompile(`(?i)^<(think(?:ing)?)>`)
-	mayThink = regexp.MustCompile(`(?i)^<(?:t(?:h(?:i(?:n(?:k(?:i(?:ng?)?)?)?)?)?)?)?$`) // a prefix of the tag
+	thinking = regexp.MustCompile(`(?i)^<(?:think|thinking|thought)>`)
+	mayThink = regexp.MustCompile(`(?i)^<(?:t|th[a-z]{0,6})?$`) // may be a prefix of the tag
 	// thought matches the closing tag, unless it is quoted.
-	thought = regexp.MustCompile("(?i)(?:^|[^`\"'])</think(?:ing)?>")
+	thought = regexp.MustCompile("(?i)(?:^|[^`\"'])</(?:think|thinking|thought)>")
 )
 
 // errLateTag means that statements already sent turned out to be reasoning.

@@ -18,6 +18,7 @@ func TestL3_ReasoningWithoutAnOpeningTagIsNoAnswer(t *testing.T) {
 		"from the first answer on":  {{usual, want, ""}, {citing, want, ""}, {answer, want, ""}, {usual, want, ""}},
 		"learned after one failure": {{citing, "", "ANSWERS_REASONING"}, {citing, want, ""}},
 		"after a change of model":   {{answer, want, ""}, {citing, "", "ANSWERS_REASONING"}, {usual, want, ""}},
+		"in thought tags":           {{answer, want, ""}, {"<thought>Maybe at 10 [1]. No.</thought>" + answer, want, ""}},
 		"a quoted tag is just text": {{"It ends with `</think>` [1].", "It ends with `</think>`.[1]", ""}},
 	} {
 		w := writer(t, s)
@@ -50,6 +51,8 @@ func TestL3_AnAnswerThatBreaksOffNamesTheCause(t *testing.T) {
 		outage bool
 	}{
 		{finish(half, "content_filter"), "content filter", false},
+		{finish(half, "content_filter: RECITATION"), "content filter", false},
+		{finish(half, "PROHIBITED_CONTENT"), "content filter", false},
 		{finish(half, "insufficient_system_resource"), "broke off", true},
 		{finish("", "length"), "answers.max_tokens", false},
 		{finish("<think>Let me see. The", "model_length"), "answers.max_tokens", false},

@@ -15,7 +15,7 @@ const noAnswer = "NO_ANSWER"
 // (<|im_start|>, </s>, [INST]), and citations ([1]).
 var (
 	tags  = regexp.MustCompile(`<([^\s\d<=-])`)
-	marks = regexp.MustCompile(`(?i)([\[【])(` + citationLabel + `?\d|passage|/?[A-Z_]{3,}\])`)
+	marks = regexp.MustCompile(`(?i)([\[【［])(` + citationLabel + `?\d|passage|/?[A-Z_]{3,}\])|(\()(` + sourceLabel + `\d)`)
 )
 
 // sanitize makes untrusted text safe to include in a prompt. The text stays readable, but special
@@ -34,7 +34,7 @@ func sanitize(text string) string {
 		}
 		return r
 	}, text)
-	text = marks.ReplaceAllString(tags.ReplaceAllString(text, "< $1"), "$1 $2")
+	text = marks.ReplaceAllString(tags.ReplaceAllString(text, "< $1"), "$1$3 $2$4")
 	return strings.ReplaceAll(text, noAnswer, "NO ANSWER")
 }
 

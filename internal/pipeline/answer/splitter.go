@@ -8,16 +8,24 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 )
 
-// maxStatementBytes is the length at which a statement is cut unconditionally.
-const maxStatementBytes = 16 << 10
+const (
+	// maxStatementBytes is the length at which a statement is cut unconditionally.
+	maxStatementBytes = 16 << 10
+	// minFlushBytes is the length from which an unfinished sentence can be flushed.
+	minFlushBytes = 300
+)
 
 var (
 	listItem = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
 	closing  = regexp.MustCompile("(?m)^[ \t]*(?:`{3,}|~{3,})[ \t\r]*(?:\n|\\z)")
+	// blockStart matches the start of a table or a code block.
+	blockStart = regexp.MustCompile("(?m)^[ \t]*(?:\\||```|~~~)")
+	// beforeLastWord matches text up to its last word, which may be incomplete.
+	beforeLastWord = regexp.MustCompile(`(?s)^(.*[\s，、；])\pL`)
 )
 
 // statementSplitter splits streamed text into statements: sentences with their trailing citations,
-// tables and code blocks. A lead-in, such as a heading or a line ending in a colon, stays with
+// tables and code blocks. A formula is never split. A lead-in, such as a heading or a line ending in a colon, stays with
 // what follows. The result does not depend on how the stream is fragmented.
 type statementSplitter struct{ rest string }
 
@@ -29,6 +37,20 @@ func (c *statementSplitter) add(piece string) []string {
 
 // end returns the remaining statements.
 func (c *statementSplitter) end() []string { return c.cut(true) }
+
+// flush returns a long unfinished sentence, up to its last word. Tables and code blocks stay whole.
+func (c *statementSplitter) flush() []string {
+	if len(c.rest) < minFlushBytes || blockStart.MatchString(c.rest) {
+		return nil
+	}
+	m := beforeLastWord.FindStringSubmatch(maskCitations(maskFormulas(c.rest, false)))
+	if m == nil {
+		return nil
+	}
+	out := c.rest[:len(m[1])]
+	c.rest = c.rest[len(out):]
+	return []string{out}
+}
 
 func (c *statementSplitter) cut(last bool) (out []string) {
 	for c.rest != "" {
@@ -48,10 +70,8 @@ func (c *statementSplitter) cut(last bool) (out []string) {
 // firstStatementLen returns the length of the first statement of text, or 0 if more input is
 // needed. last means that the input is complete.
 func firstStatementLen(text string, last bool) int {
-	masked := text
-	if strings.ContainsAny(text, "[【") {
-		masked = citations.ReplaceAllStringFunc(text, func(c string) string { return strings.Repeat(" ", len(c)) })
-	}
+	text = maskFormulas(text, last)
+	masked := maskCitations(text)
 	for at := 0; ; {
 		at += leadingSpace(masked[at:])
 		end, whole := len(text), false
@@ -93,6 +113,14 @@ func firstStatementLen(text string, last bool) int {
 		}
 		at = end
 	}
+}
+
+// maskCitations overwrites citations with spaces.
+func maskCitations(text string) string {
+	if !strings.ContainsAny(text, "[【［(") {
+		return text
+	}
+	return citations.ReplaceAllStringFunc(text, func(c string) string { return strings.Repeat(" ", len(c)) })
 }
 
 // mayBeBlock reports whether a possibly incomplete line is, or may become, a heading, table or code fence.

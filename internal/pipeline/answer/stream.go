@@ -188,10 +188,10 @@ func (s *stream) event(data []byte) error {
 
 // checkFinish returns an error if the finish reason says that the answer was broken off.
 func (s *stream) checkFinish() error {
-	switch finish := strings.ToLower(s.finish); finish {
+	switch finish, _, _ := strings.Cut(strings.ToLower(s.finish), ":"); finish { // Gemini appends its own reason after a colon
 	case "length", "model_length", "max_tokens":
 		s.truncated = true
-	case "content_filter", "content_filtered", "safety", "recitation", "sensitive", "guardrail_intervened":
+	case "content_filter", "content_filtered", "safety", "recitation", "sensitive", "guardrail_intervened", "prohibited_content", "blocklist", "spii":
 		return filteredError(s.client, errNoOutage)
 	case "error", "abort", "aborted", "cancelled", "network_error", "insufficient_system_resource":
 		return s.client.Error("UNAVAILABLE", errFailed, "broke off its answer with the finish reason %q.", finish)
