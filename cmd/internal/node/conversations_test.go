@@ -32,7 +32,7 @@ func TestL3_Conversations(t *testing.T) {
 	officeKB(t, s)
 	for _, check := range []func(*testing.T, *nodetest.Server, *answertest.Server){
 		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged, storedAnswersFollowAccessRules, mergedHitsKeepTheSettings,
-		responsesCiteFiles, responsesReportFailures, storedAnswersFollowTheirDocuments,
+		responsesCiteFiles, responsesReportFailures, responsesFollowItemReferences, storedAnswersFollowTheirDocuments,
 	} {
 		model.Say("Das Büro öffnet um 8 [1]. Bring cake.")
 		check(t, s, model)
@@ -182,6 +182,20 @@ func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest
 		raised := slices.ContainsFunc(events, func(e openAIResponse) bool { return e.Error.Code == kb.ReasonAnswersUnavailable })
 		if last := events[len(events)-1]; last.Type != "response."+want || last.Response.Status != want || raised != (want == "failed") {
 			t.Errorf("%s: %+v", finish, events)
+		}
+	}
+}
+
+func responsesFollowItemReferences(t *testing.T, s *nodetest.Server, model *answertest.Server) {
+	_, first := respond(t, s, officeQuestion)
+	for id, answer := range map[string]string{strings.TrimPrefix(first[0].ID, "resp_"): " Das Büro öffnet um 8.", "expired": ""} {
+		status, _ := respond(t, s, strings.Replace(officeQuestion, `"When is the office open?"`, `[{"role":"system","content":"Be brief."},
+			{"role":"user","content":"When is the office open?"}, {"type":"item_reference","id":"fs_`+id+`"}, {"type":"item_reference","id":"msg_`+id+`"},
+			{"role":"user","content":"And the cars?"}]`, 1))
+		prompt := lastPrompt(model)
+		if status != http.StatusOK || !strings.Contains(prompt, "earlier turns\nQuestion: When is the office open?\nAnswer:"+answer+"\n") ||
+			strings.Count(prompt, "Question: ") != 1 || !strings.Contains(prompt, "Be brief.") {
+			t.Errorf("a reference to %s: status %d\n%s", id, status, prompt)
 		}
 	}
 }

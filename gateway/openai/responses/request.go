@@ -10,9 +10,9 @@ package responses
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strings"
 
 	"granary.dev/granary/gateway/openai"
@@ -23,6 +23,7 @@ import (
 
 const (
 	idPrefix       = "resp_"
+	messagePrefix  = "msg_"
 	maxIDBytes     = 64
 	fileSearchTool = "file_search"
 )
@@ -55,14 +56,30 @@ type request struct {
 }
 
 // input is a question, or a list of items.
-type input []conversation.Message
+type input []inputItem
+
+// inputItem is a message, or a reference to an item of a stored response.
+type inputItem struct {
+	conversation.Message
+	Type string `json:"type"`
+	ID   string `json:"id"`
+}
+
+// answerID returns the stored answer that the item refers to, or "".
+func (i inputItem) answerID() string {
+	id, ok := strings.CutPrefix(i.ID, messagePrefix)
+	if !ok || len(i.ID) > maxIDBytes || i.Role != "" || i.Type != "" && i.Type != "item_reference" {
+		return ""
+	}
+	return id
+}
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (in *input) UnmarshalJSON(data []byte) error {
 	if bytes.HasPrefix(data, []byte("[")) {
-		return json.Unmarshal(data, (*[]conversation.Message)(in))
+		return json.Unmarshal(data, (*[]inputItem)(in))
 	}
-	*in = input{{Role: "user"}}
+	*in = input{{Message: conversation.Message{Role: "user"}}}
 	return json.Unmarshal(data, &(*in)[0].Content)
 }
 
@@ -95,19 +112,41 @@ func previousNotFound(own bool) *wire.Error {
 		Message: "Previous response not found. Responses are kept for 72 hours, unless 'store' is false, and only for their caller."}
 }
 
-// question returns the request for the API.
-func (r *request) question() (*v1.AskRequest, error) {
+// messages returns the instructions and the input. If follow is set, it also returns the last answer
+// that the input refers to, and omits the turns up to it: they are stored with that answer.
+// A reference that is not followed is an empty answer.
+func (r *request) messages(follow bool) (out []conversation.Message, answerID string) {
+	if r.Instructions != nil {
+		out = append(out, conversation.Message{Role: "system", Content: conversation.Content{Text: *r.Instructions}})
+	}
+	last := -1
+	for i, item := range r.Input {
+		if follow && item.answerID() != "" {
+			last, answerID = i, item.answerID()
+		}
+	}
+	for i, item := range r.Input {
+		if item.answerID() != "" {
+			item.Role = "assistant"
+		}
+		if i > last || item.Role != "user" && item.Role != "assistant" {
+			out = append(out, item.Message)
+		}
+	}
+	return out, answerID
+}
+
+// question returns the request for the API. followReferences is as in [request.messages].
+func (r *request) question(followReferences bool) (*v1.AskRequest, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if r.Instructions != nil {
-		r.Input = slices.Insert(r.Input, 0, conversation.Message{Role: "system", Content: conversation.Content{Text: *r.Instructions}})
-	}
-	out, err := conversation.NewRequest(r.Granary, "input", r.Input)
+	messages, answerID := r.messages(followReferences && r.Previous == nil)
+	out, err := conversation.NewRequest(r.Granary, "input", messages)
 	if err != nil {
 		return nil, err
 	}
-	out.Store = r.stores()
+	out.Store, out.PreviousAnswerId = r.stores(), cmp.Or(answerID, out.GetPreviousAnswerId())
 	if r.Previous != nil {
 		out.PreviousAnswerId = strings.TrimPrefix(*r.Previous, idPrefix)
 	}
@@ -119,6 +158,7 @@ func (r *request) question() (*v1.AskRequest, error) {
 
 // setSearch says where and how to search: as the file_search tool says, or else in the knowledge base that the model names.
 func (r *request) setSearch(out *v1.AskRequest) error {
+	r.fileSearch = nil
 	for _, raw := range r.Tools {
 		var tool struct{ Type string }
 		switch err := json.Unmarshal(raw, &tool); {

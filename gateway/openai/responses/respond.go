@@ -35,7 +35,7 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var ask *v1.AskRequest
 	err := s.api.Read(w, r, &in)
 	if err == nil {
-		ask, err = in.question()
+		ask, err = in.question(true)
 	}
 	if err != nil {
 		s.api.Reject(w, r, err)
@@ -44,6 +44,12 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	relay, err := s.api.Ask(ctx, w, ask)
+	if err != nil && in.Previous == nil && wire.ErrorOf(err).Code == "ANSWER_NOT_FOUND" {
+		// Clients resend their references with every question, so an expired one must not end the chat.
+		if ask, err = in.question(false); err == nil {
+			relay, err = s.api.Ask(ctx, w, ask)
+		}
+	}
 	if err != nil {
 		wire.Fail(w, in.explain(err))
 		return
@@ -85,7 +91,7 @@ func newBuilder(in *request, relay *conversation.Relay) *builder {
 		response: response{ID: idPrefix + id, Object: "response", CreatedAt: time.Now().Unix(), Status: inProgress, Output: []any{},
 			Model: in.Model, Instructions: in.Instructions, Previous: in.Previous, MaxOutputTokens: in.MaxOutputTokens, Metadata: in.Metadata, Store: in.stores(),
 			Text: object{"format": object{"type": "text"}}, Tools: append([]json.RawMessage{}, in.Tools...), ToolChoice: cmp.Or[any](in.ToolChoice, "auto")},
-		message: message{ID: "msg_" + id, Type: "message", Status: inProgress, Role: "assistant", Content: []*outputText{}},
+		message: message{ID: messagePrefix + id, Type: "message", Status: inProgress, Role: "assistant", Content: []*outputText{}},
 		part:    outputText{Type: "output_text", Annotations: []annotation{}}}
 	b.send("response.created", object{"response": b.response})
 	b.send("response.in_progress", object{"response": b.response})
