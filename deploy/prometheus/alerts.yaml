@@ -54,7 +54,7 @@ groups:
           severity: warning
         annotations:
           summary: "The embedding service is unavailable on {{ $labels.instance }}; searches fall back to keyword search."
-          runbook_url: docs/runbooks/embedding-away.md
+          runbook_url: docs/runbooks/embedding-unavailable.md
 
       - alert: GranaryServiceAway
         # The embedding service and the vector store have separate alerts.
@@ -64,7 +64,7 @@ groups:
           severity: warning
         annotations:
           summary: "The circuit breaker for {{ $labels.service }} ({{ $labels.operation }}) is open on {{ $labels.instance }}."
-          runbook_url: docs/runbooks/service-away.md
+          runbook_url: docs/runbooks/service-unavailable.md
 
       - alert: GranaryVectorStoreAway
         # The node checks once a second. One minute allows for a restart of the vector store.
@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} cannot reach the vector store ({{ $labels.operation }}); searches fall back to keyword search."
-          runbook_url: docs/runbooks/vector-store-away.md
+          runbook_url: docs/runbooks/vector-store-unavailable.md
 
       - alert: GranaryAuditDamaged
         expr: increase(granary_audit_damages_total[15m]) > 0

@@ -129,19 +129,19 @@ tests:
         alertname: GranaryVectorStoreAway
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, service: vector_store, operation: search, severity: critical}
-            exp_annotations: {summary: 'n1 cannot reach the vector store (search); searches fall back to keyword search.', runbook_url: docs/runbooks/vector-store-away.md}
+            exp_annotations: {summary: 'n1 cannot reach the vector store (search); searches fall back to keyword search.', runbook_url: docs/runbooks/vector-store-unavailable.md}
       - {eval_time: 14m, alertname: GranaryServiceAway, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryServiceAway
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, service: database, operation: commits, severity: warning}
-            exp_annotations: {summary: 'The circuit breaker for database (commits) is open on n1.', runbook_url: docs/runbooks/service-away.md}
+            exp_annotations: {summary: 'The circuit breaker for database (commits) is open on n1.', runbook_url: docs/runbooks/service-unavailable.md}
       - {eval_time: 14m, alertname: GranaryEmbeddingAway, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryEmbeddingAway
         exp_alerts:
           - exp_labels: {job: granary, instance: n1, severity: warning}
-            exp_annotations: {summary: 'The embedding service is unavailable on n1; searches fall back to keyword search.', runbook_url: docs/runbooks/embedding-away.md}
+            exp_annotations: {summary: 'The embedding service is unavailable on n1; searches fall back to keyword search.', runbook_url: docs/runbooks/embedding-unavailable.md}
       - eval_time: 32m
         alertname: GranaryDiskFull
         exp_alerts:

@@ -27,7 +27,7 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 				{title: "p95 latency", as: tile, width: 4, unit: seconds, limits: above(.5, 2), runbook: "answers-slow",
 					about:   "Over the last 5 minutes, excluding streams. Alerts above 2 s.",
 					queries: []query{{`histogram_quantile(0.95, sum by (le) (rate(granary_api_request_duration_seconds_bucket{job="$job"}[5m]))) >= 0`, ""}}},
-				{title: "Open circuit breakers", as: tile, width: 4, unit: number, limits: bad(1), runbook: "service-away",
+				{title: "Open circuit breakers", as: tile, width: 4, unit: number, limits: bad(1), runbook: "service-unavailable",
 					about:   "Circuit breakers that are open on any node. The Storage and dependencies row shows which.",
 					queries: []query{{`sum(granary_breaker_open{job="$job"}) or vector(0)`, ""}}},
 			}},
@@ -62,7 +62,7 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 					queries: []query{{`granary_activations{job="$job"}`, "{{instance}}"}}},
 			}},
 			{"Storage and dependencies", 8, []panel{
-				{title: "Circuit breakers", as: states, unit: number, limits: bad(1), says: []string{"closed", "open"}, runbook: "service-away",
+				{title: "Circuit breakers", as: states, unit: number, limits: bad(1), says: []string{"closed", "open"}, runbook: "service-unavailable",
 					about:   "Green: closed. Red: open on at least one node after repeated failures. Empty: no external dependencies.",
 					queries: []query{{`max by (service, operation) (granary_breaker_open{job="$job"})`, "{{service}}: {{operation}}"}}},
 				{title: "Commit latency", unit: seconds, runbook: "answers-slow",

@@ -30,14 +30,17 @@ func readBooks(repository string) ([]book, error) {
 		return nil, err
 	}
 	var books []book
-	for i, file := range files {
+	for _, file := range files {
+		if _, err := os.Readlink(file); err == nil { // a former name, which deployed alerts may link to
+			continue
+		}
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}
 		heading, body, _ := strings.Cut(string(text), "\n")
 		name := strings.TrimSuffix(filepath.Base(file), ".md")
-		books = append(books, book{name: name, title: strings.TrimPrefix(heading, "# "), text: strings.TrimSpace(body), alerts: alerts[name], panel: i + 1})
+		books = append(books, book{name: name, title: strings.TrimPrefix(heading, "# "), text: strings.TrimSpace(body), alerts: alerts[name], panel: len(books) + 1})
 	}
 	return books, nil
 }

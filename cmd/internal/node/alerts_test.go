@@ -91,7 +91,8 @@ func TestF4_EachAlertHasARunbook(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, b := range books {
-		if !used[filepath.Base(b)] {
+		target, _ := os.Readlink(b) // of a runbook's former name
+		if !used[filepath.Base(b)] && !used[target] {
 			t.Errorf("%s is of no alert", b)
 		}
 	}

@@ -29,10 +29,10 @@ type AnswersConfig struct {
 	Model string `yaml:"model"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_ANSWERS_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
-	// Timeout is the longest time for an answer, Silence the longest pause of the model, also
+	// Timeout is the longest time for an answer, IdleTimeout the longest pause of the model, also
 	// before its first word. Defaults 5m and 1m.
-	Timeout time.Duration `yaml:"timeout"`
-	Silence time.Duration `yaml:"silence"`
+	Timeout     time.Duration `yaml:"timeout"`
+	IdleTimeout time.Duration `yaml:"idle_timeout"`
 	// MaxTokens is the longest answer. Default 2048.
 	MaxTokens int `yaml:"max_tokens"`
 	// MaxPromptBytes is how much of passages and conversation the model reads. Default 24 KiB, for Ollama 8 KiB.
@@ -41,10 +41,10 @@ type AnswersConfig struct {
 	Rewrite string `yaml:"rewrite"`
 	// RewriteTimeout is how long the model may take for that before the rules take over. Default 5s.
 	RewriteTimeout time.Duration `yaml:"rewrite_timeout"`
-	// AtOnce is how many answers this node has written at a time, PerTenant how many of them one
+	// Concurrency is how many answers this node has written at a time, PerTenant how many of them one
 	// tenant may have. Defaults 16 and 4.
-	AtOnce    int `yaml:"at_once"`
-	PerTenant int `yaml:"per_tenant"`
+	Concurrency int `yaml:"concurrency"`
+	PerTenant   int `yaml:"per_tenant"`
 }
 
 // The values of answers.rewrite.
@@ -59,18 +59,18 @@ const answerWait = 10 * time.Second
 func (c *Completed) defaultAnswers() {
 	a := &c.Answers
 	a.Timeout = cmp.Or(a.Timeout, answer.DefaultTimeout)
-	a.Silence = cmp.Or(a.Silence, answer.DefaultIdleTimeout)
+	a.IdleTimeout = cmp.Or(a.IdleTimeout, answer.DefaultIdleTimeout)
 	a.MaxTokens = cmp.Or(a.MaxTokens, answer.DefaultMaxTokens)
 	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt(answer.Provider(a.Provider)))
 	a.Rewrite = cmp.Or(a.Rewrite, rewriteByModel)
 	a.RewriteTimeout = cmp.Or(a.RewriteTimeout, answer.DefaultRewriteTimeout)
-	a.AtOnce = cmp.Or(a.AtOnce, 16)
+	a.Concurrency = cmp.Or(a.Concurrency, 16)
 	a.PerTenant = cmp.Or(a.PerTenant, 4)
 }
 
 func (c *Completed) checkAnswers() (err error) {
 	a := c.Answers
-	if a.AtOnce < 0 || a.PerTenant < 0 {
+	if a.Concurrency < 0 || a.PerTenant < 0 {
 		return configErrorf("answers: values must not be negative")
 	}
 	if a.Rewrite != rewriteByModel && a.Rewrite != rewriteByRules {
@@ -98,13 +98,13 @@ func (c *Completed) checkAnswers() (err error) {
 func (c *Completed) answerer() answer.Config {
 	a := c.Answers
 	return answer.Config{Provider: answer.Provider(a.Provider), BaseURL: a.URL, Model: a.Model, APIKey: service.Secret(c.answerKey),
-		Timeout: a.Timeout, IdleTimeout: a.Silence, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes,
+		Timeout: a.Timeout, IdleTimeout: a.IdleTimeout, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes,
 		RulesOnly: a.Rewrite == rewriteByRules, RewriteTimeout: a.RewriteTimeout}
 }
 
 // numbers are those of the breaker for answers: what is set there wins.
 func (a AnswersConfig) numbers(set breaker.Settings) breaker.Settings {
-	set.AtOnce, set.Wait = cmp.Or(set.AtOnce, a.AtOnce), cmp.Or(set.Wait, answerWait)
+	set.AtOnce, set.Wait = cmp.Or(set.AtOnce, a.Concurrency), cmp.Or(set.Wait, answerWait)
 	return set
 }
 

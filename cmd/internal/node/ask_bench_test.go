@@ -63,7 +63,7 @@ func BenchmarkFirstSentence_L3(b *testing.B) {
 }
 
 // unlimitedAnswers keeps answers that are still being canceled from blocking the next one.
-func unlimitedAnswers(c *node.Config) { c.Answers.PerTenant, c.Answers.AtOnce = 1000, 1000 }
+func unlimitedAnswers(c *node.Config) { c.Answers.PerTenant, c.Answers.Concurrency = 1000, 1000 }
 
 func firstStatement(b *testing.B, s *nodetest.Server, req *granaryv1.AskRequest) time.Duration {
 	ctx, cancel := context.WithCancel(b.Context())

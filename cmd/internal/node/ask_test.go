@@ -169,7 +169,7 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []node.AnswersConfig{{Model: "small"}, {Provider: "openai"}, {Provider: "other", Model: "small"}, {Provider: "ollama", Model: "small", URL: "localhost"},
-		{Provider: "ollama", Model: "small", MaxTokens: -1}, {Provider: "ollama", Model: "small", MaxPromptBytes: 7}, {Provider: "ollama", Model: "small", AtOnce: -1},
+		{Provider: "ollama", Model: "small", MaxTokens: -1}, {Provider: "ollama", Model: "small", MaxPromptBytes: 7}, {Provider: "ollama", Model: "small", Concurrency: -1},
 		{Provider: "ollama", Model: "small", Rewrite: "always"}} {
 		if _, err := (node.Config{Dev: true, Answers: c}).Complete(); err == nil || !strings.Contains(err.Error(), "answers") {
 			t.Errorf("%+v: %v", c, err)

@@ -25,7 +25,7 @@ type BreakerConfig struct {
 	Successes int           `yaml:"successes"`
 	// AtOnce is the most calls of an operation under way; others wait for up to Wait.
 	// Default: no limit.
-	AtOnce int           `yaml:"at_once"`
+	AtOnce int           `yaml:"concurrency"`
 	Wait   time.Duration `yaml:"wait"`
 }
 

@@ -53,9 +53,9 @@ type ClusterConfig struct {
 	// Lease is how long a node that is silent keeps its share. The same on all
 	// nodes. Default 3s.
 	Lease time.Duration `yaml:"lease"`
-	// WayBack is how long after an upgrade of all nodes those of the release before can
+	// RollbackWindow is how long after an upgrade of all nodes those of the release before can
 	// start again; what is new works after that. Default 24h.
-	WayBack time.Duration `yaml:"way_back"`
+	RollbackWindow time.Duration `yaml:"rollback_window"`
 }
 
 // mostConnections to the database are more than a server of it can use.
@@ -87,8 +87,8 @@ func (c *Completed) defaultCluster() {
 	if c.Cluster.Lease == 0 {
 		c.Cluster.Lease = protocol.DefaultTiming().TTL
 	}
-	if c.Cluster.WayBack == 0 {
-		c.Cluster.WayBack = 24 * time.Hour
+	if c.Cluster.RollbackWindow == 0 {
+		c.Cluster.RollbackWindow = 24 * time.Hour
 	}
 }
 
@@ -131,8 +131,8 @@ func (c *Completed) checkCluster() error {
 	if k.Lease < time.Second || k.Lease > time.Minute {
 		return configErrorf("cluster.lease: %v must be between 1s and 1m", k.Lease)
 	}
-	if k.WayBack < 0 {
-		return configErrorf("cluster.way_back: %v must not be negative", k.WayBack)
+	if k.RollbackWindow < 0 {
+		return configErrorf("cluster.rollback_window: %v must not be negative", k.RollbackWindow)
 	}
 	for name, addr := range map[string]string{"gossip": k.Gossip, "actors": k.Actors} {
 		if _, _, err := net.SplitHostPort(addr); err != nil {

@@ -250,7 +250,7 @@ func ReadFile(path string) (Config, error) {
 		return Config{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	var c Config
-	if err := yaml.UnmarshalWithOptions(data, &c, yaml.Strict()); err != nil {
+	if err := decodeConfig(data, &c); err != nil {
 		// Without the lines around the mistake: a password may be in one.
 		return Config{}, fmt.Errorf("%w: %s: %s", ErrConfig, path, yaml.FormatError(err, false, false))
 	}

@@ -45,7 +45,7 @@ func (n *Node) followFormat() {
 				return
 			case <-time.After(formatLook):
 			}
-			if _, err := n.stepFormat(ctx, n.cfg.Cluster.WayBack); err != nil && ctx.Err() == nil {
+			if _, err := n.stepFormat(ctx, n.cfg.Cluster.RollbackWindow); err != nil && ctx.Err() == nil {
 				n.log.Debug("failed to read the database format", "error", err)
 			}
 		}
@@ -78,7 +78,7 @@ func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (operator.Cl
 		out := operator.ClusterUpgrade{Finished: f.Version >= kb.FormatNewest}
 		if !out.Finished {
 			if out.Older = o.n.older(); len(out.Older) == 0 && !f.Ready.IsZero() {
-				out.Ends = f.Ready.Add(o.n.cfg.Cluster.WayBack)
+				out.Ends = f.Ready.Add(o.n.cfg.Cluster.RollbackWindow)
 			}
 		}
 		return out, err

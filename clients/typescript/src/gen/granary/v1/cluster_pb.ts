@@ -2243,7 +2243,7 @@ export const ClusterService: GenService<{
   /**
    * Finalizes a rolling upgrade, which takes a few seconds. This enables all features of the new
    * release, and nodes of the previous release can no longer start. It happens automatically when
-   * the rollback window (`cluster.way_back`) ends, by default one day after the last node was
+   * the rollback window (`cluster.rollback_window`) ends, by default one day after the last node was
    * replaced. Errors: FAILED_PRECONDITION (NODE_STATE) while a node of the previous release is
    * running.
    *
