@@ -15,23 +15,28 @@ import (
 // maxRulePageBytes ends a page once its access rules are this long.
 const maxRulePageBytes = 1 << 20
 
-func (g *kbGrain) ruleProto(rule *kb.AccessRule) *granaryv1.AccessRule {
+// accessRules serves the operations on named access rules.
+type accessRules struct{ *base }
+
+func accessRulesOf(g *kbGrain) accessRules { return accessRules{&g.base} }
+
+func (a accessRules) ruleProto(rule *kb.AccessRule) *granaryv1.AccessRule {
 	out := wire.AccessRuleProto(rule)
 	if out != nil {
-		out.DocumentCount = int64(g.kb.Access.CountWithRule(rule.ID))
+		out.DocumentCount = int64(a.kb.Access.CountWithRule(rule.ID))
 	}
 	return out
 }
 
-func (g *kbGrain) ruleReply(id string) *nodev1.KnowledgeBaseReply {
-	rule, err := g.kb.Access.Rule(id)
+func (a accessRules) ruleReply(id string) *nodev1.KnowledgeBaseReply {
+	rule, err := a.kb.Access.Rule(id)
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRule{AccessRule: g.ruleProto(rule)}}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRule{AccessRule: a.ruleProto(rule)}}
 }
 
-func (g *kbGrain) decideSetAccessRule(m *nodev1.KnowledgeBaseCall) (decision, error) {
+func (a accessRules) decideSet(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetSetAccessRule().GetRule()
 	if r == nil {
 		r = &granaryv1.AccessRule{}
@@ -40,46 +45,46 @@ func (g *kbGrain) decideSetAccessRule(m *nodev1.KnowledgeBaseCall) (decision, er
 	if err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.Access.SetRule(rule)
-	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return g.ruleReply(rule.ID) }}, err
+	events, err := a.kb.Access.SetRule(rule)
+	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return a.ruleReply(rule.ID) }}, err
 }
 
-func (g *kbGrain) decideDeleteAccessRule(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	events, err := g.kb.Access.DeleteRule(m.GetDeleteAccessRule().GetId())
+func (a accessRules) decideDelete(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := a.kb.Access.DeleteRule(m.GetDeleteAccessRule().GetId())
 	return decision{events: events, reply: wire.DoneReply}, err
 }
 
-func (g *kbGrain) getAccessRule(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	return g.ruleReply(m.GetGetAccessRule().GetId())
+func (a accessRules) get(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	return a.ruleReply(m.GetGetAccessRule().GetId())
 }
 
-func (g *kbGrain) listAccessRules(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+func (a accessRules) list(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	r := m.GetListAccessRules()
 	after, ok := wire.ParseNameToken(r.GetPageToken())
 	if !ok && r.GetPageToken() != "" {
 		return wire.ErrorReply(wire.PageTokenError())
 	}
 	out, size, bytes := &granaryv1.ListAccessRulesResponse{}, wire.PageSize(r.GetPageSize(), 1000), 0
-	for _, rule := range g.kb.Access.NamedRules(after) {
+	for _, rule := range a.kb.Access.NamedRules(after) {
 		if len(out.GetRules()) == size || bytes > maxRulePageBytes {
 			out.NextPageToken = wire.FormatNameToken(after)
 			break
 		}
-		out.Rules, after, bytes = append(out.Rules, g.ruleProto(rule)), rule.ID, bytes+rule.Size()
+		out.Rules, after, bytes = append(out.Rules, a.ruleProto(rule)), rule.ID, bytes+rule.Size()
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessRules{AccessRules: out}}
 }
 
-// explainAccess says why a document's rule shows it to a user or hides it. It does not read as that user.
-func (g *kbGrain) explainAccess(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	d, err := g.findDocument(wire.ResourceID(m.GetExplainAccess().GetDocument()))
+// explain says why a document's rule shows it to a user or hides it. It does not read as that user.
+func (a accessRules) explain(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	d, err := a.findDocument(wire.ResourceID(m.GetExplainAccess().GetDocument()))
 	if err != nil {
-		g.reply(c, wire.ErrorReply(err))
+		a.reply(c, wire.ErrorReply(err))
 		return
 	}
-	reader, policy := wire.ReaderOf(m.GetHeader().GetAsUser()), g.kb.Access.Policy()
+	reader, policy := wire.ReaderOf(m.GetHeader().GetAsUser()), a.kb.Access.Policy()
 	rule := policy.Resolve(d.Access())
-	out := &granaryv1.ExplainAccessResponse{Visible: policy.Allows(reader, d.Access()), Rule: g.ruleProto(rule), Principals: reader.Principals}
+	out := &granaryv1.ExplainAccessResponse{Visible: policy.Allows(reader, d.Access()), Rule: a.ruleProto(rule), Principals: reader.Principals}
 	if rule != nil {
 		out.DeniedBy = reader.Matches(rule.Deny)
 		for _, list := range rule.Allow {
@@ -87,7 +92,7 @@ func (g *kbGrain) explainAccess(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 	}
 	out.Explanation = describeDecision(out)
-	g.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
+	a.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_AccessExplanation{AccessExplanation: out}})
 }
 
 func describeDecision(e *granaryv1.ExplainAccessResponse) string {

@@ -105,11 +105,11 @@ func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	})
 }
 
-func (g *kbGrain) countContent() *granaryv1.GetAnalyticsResponse {
+func (b *base) countContent() *granaryv1.GetAnalyticsResponse {
 	var states [kb.StateDeleting + 1]granaryv1.StateCount
-	model := g.cfg.Models.Of(g.kb)
+	model := b.cfg.Models.Of(b.kb)
 	health := &granaryv1.IndexHealth{Model: model.Name()}
-	for d := range g.kb.Access.Visible {
+	for d := range b.kb.Access.Visible {
 		s := &states[d.State]
 		s.Documents++
 		s.SourceBytes += d.Source.Size

@@ -118,6 +118,21 @@ func fromState(read func(*kbGrain, *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeB
 	}
 }
 
+// handledBy makes a handler of a part's method.
+func handledBy[Part any](part func(*kbGrain) Part, handle func(Part, grain.Call, *nodev1.KnowledgeBaseCall)) handler {
+	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) { handle(part(g), c, m) }
+}
+
+// readBy adapts a part's method to fromState.
+func readBy[Part, Reply any](part func(*kbGrain) Part, read func(Part, *nodev1.KnowledgeBaseCall) Reply) func(*kbGrain, *nodev1.KnowledgeBaseCall) Reply {
+	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) Reply { return read(part(g), m) }
+}
+
+// decidedBy makes a decider of a part's method.
+func decidedBy[Part any](part func(*kbGrain) Part, decide func(Part, *nodev1.KnowledgeBaseCall) (decision, error)) decider {
+	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) { return decide(part(g), m) }
+}
+
 // withSettings runs next once the tenant's settings are loaded.
 func withSettings(next handler) handler {
 	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {

@@ -29,6 +29,8 @@ type draftSessions struct {
 	manager *drafts.Manager // nil until a draft is used
 }
 
+func draftsOf(g *kbGrain) *draftSessions { return &g.ensureWork().drafts }
+
 // draftTask is one call's work on drafts. It runs off the mailbox.
 type draftTask func(context.Context, *drafts.Manager) (*nodev1.KnowledgeBaseReply, error)
 
@@ -132,32 +134,32 @@ func draftWork(next handler) handler {
 	})
 }
 
-func (g *kbGrain) getDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) get(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Get(ctx, m.GetGetDraft())
 	}, nil)
 }
 
-func (g *kbGrain) listDrafts(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) list(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
 		return d.List(ctx)
 	}, nil)
 }
 
-func (g *kbGrain) removeDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) removeSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Remove(ctx, m.GetRemoveDraftSource())
 	}, nil)
 }
 
-func (g *kbGrain) deleteDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) delete(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Delete(ctx, m.GetDeleteDraft())
 	}, nil)
 }
 
-func (g *kbGrain) createDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) create(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Create(ctx, m.GetCreateDraft(), m.GetHeader().GetPrincipal(), m.GetHeader().GetIdempotencyKey())
 	}, nil)
 }
@@ -178,14 +180,14 @@ func (g *kbGrain) addDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	}, nil)
 }
 
-func (g *kbGrain) previewDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.read(c, m.GetPreviewDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) preview(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.read(c, m.GetPreviewDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
 		return r.Preview(ctx, m.GetPreviewDraft())
 	})
 }
 
-func (g *kbGrain) estimateDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	g.work.drafts.read(c, m.GetEstimateDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) estimate(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.read(c, m.GetEstimateDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
 		return r.Estimate(ctx, m.GetEstimateDraft())
 	})
 }

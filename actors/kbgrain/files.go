@@ -66,7 +66,7 @@ func (g *kbGrain) resolveFiles(c grain.Call, m *nodev1.KnowledgeBaseCall, ids []
 }
 
 // withFiles returns a copy of the call with its files filled in. The caller needs permission to view them.
-func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.File) (*nodev1.KnowledgeBaseCall, error) {
+func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.File) (*nodev1.KnowledgeBaseCall, error) {
 	m = proto.CloneOf(m) // the sender may retry with the original
 	h := m.GetHeader()
 	for _, a := range additionsOf(m) {
@@ -75,13 +75,13 @@ func (g *kbGrain) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant
 			continue
 		}
 		f, ok := files[id]
-		if !ok || !f.Unexpired(g.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleViewer) {
+		if !ok || !f.Unexpired(b.cfg.Now()) || !h.GetInternal() && !f.Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleViewer) {
 			return nil, tenant.NoFile(id)
 		}
 		a.Source = &nodev1.SourceRef{File: id, Blob: f.Blob, SizeBytes: f.Size, Sha256: f.SHA256}
 		spec := a.GetSpec()
 		spec.DocumentId = id
-		if g.kb.Document(id) != nil {
+		if b.kb.Document(id) != nil {
 			continue // an existing document keeps its name
 		}
 		spec.DisplayName, spec.MediaType = cmp.Or(spec.GetDisplayName(), f.Name), cmp.Or(spec.GetMediaType(), f.MediaType)

@@ -21,16 +21,21 @@ import (
 // maxRevisionReads limits the journal pages that are read for one page of revisions.
 const maxRevisionReads = 20
 
+// history serves the operations on past events and revisions.
+type history struct{ part }
+
+func historyOf(g *kbGrain) history { return history{part{&g.base, &g.ensureWork().tasks}} }
+
 // listDocumentEvents returns the history of one document. Its cost does not depend on the journal's length.
-func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+func (h history) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListDocumentEvents()
-	d, err := g.findDocument(wire.ResourceID(r.GetName()))
+	d, err := h.findDocument(wire.ResourceID(r.GetName()))
 	if err != nil {
-		g.reply(c, wire.ErrorReply(err))
+		h.reply(c, wire.ErrorReply(err))
 		return
 	}
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		stored, err := kbread.ReadEventsAscending(ctx, g.cfg.Store, g.ID(), d.History())
+	h.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		stored, err := kbread.ReadEventsAscending(ctx, h.cfg.Store, h.ID(), d.History())
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +45,7 @@ func (g *kbGrain) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) 
 			if err != nil {
 				return nil, err
 			}
-			out.Events = append(out.Events, wire.EventProto(g.ID().ID, e.Seq, e.Time, e.Principal, e.RequestID, event))
+			out.Events = append(out.Events, wire.EventProto(h.ID().ID, e.Seq, e.Time, e.Principal, e.RequestID, event))
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DocumentEvents{DocumentEvents: out}}, nil
 	})
@@ -54,13 +59,13 @@ func historyProto(k *kb.KB) *granaryv1.History {
 }
 
 // listRevisions returns the revisions that changed search results, newest first.
-func (g *kbGrain) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+func (h history) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListRevisions()
-	l := &revisionList{store: g.cfg.Store, id: g.ID(), request: r, first: g.kb.FirstRevision(), next: g.Committed()}
+	l := &revisionList{store: h.cfg.Store, id: h.ID(), request: r, first: h.kb.FirstRevision(), next: h.Committed()}
 	if r.GetDocumentId() != "" {
-		d, err := g.findDocument(r.GetDocumentId())
+		d, err := h.findDocument(r.GetDocumentId())
 		if err != nil {
-			g.reply(c, wire.ErrorReply(err))
+			h.reply(c, wire.ErrorReply(err))
 			return
 		}
 		l.first, l.next = d.CreatedSeq, min(l.next, d.UpdatedSeq)
@@ -73,40 +78,40 @@ func (g *kbGrain) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		l.next = min(l.next, at)
 	}
-	if l.size = wire.PageSize(r.GetPageSize(), 1000); g.kb.Access.InUse() {
-		l.reader = g.readerOf(m.GetHeader())
+	if l.size = wire.PageSize(r.GetPageSize(), 1000); h.kb.Access.InUse() {
+		l.reader = h.readerOf(m.GetHeader())
 	}
-	g.readRevisions(c, l)
+	h.readRevisions(c, l)
 }
 
 // readRevisions reads until the page is full of revisions that the caller may see, and replies.
-func (g *kbGrain) readRevisions(c grain.Call, l *revisionList) {
-	g.ensureWork().tasks.run(l.read, func(err error) {
+func (h history) readRevisions(c grain.Call, l *revisionList) {
+	h.tasks.run(l.read, func(err error) {
 		if err != nil {
 			c.Reply(nil, grain.ReadError())
 			return
 		}
 		var reply *nodev1.KnowledgeBaseReply
-		g.kb.Access.As(l.reader, func() {
-			if l.keepVisible(g.kb.Access.HistoryFilter()); len(l.found) == l.size || !l.canRead() {
-				reply = g.revisionsReply(l)
+		h.kb.Access.As(l.reader, func() {
+			if l.keepVisible(h.kb.Access.HistoryFilter()); len(l.found) == l.size || !l.canRead() {
+				reply = h.revisionsReply(l)
 			}
 		})
 		if reply == nil {
-			g.readRevisions(c, l)
+			h.readRevisions(c, l)
 			return
 		}
-		g.reply(c, reply)
+		h.reply(c, reply)
 	})
 }
 
-func (g *kbGrain) revisionsReply(l *revisionList) *nodev1.KnowledgeBaseReply {
-	out := &granaryv1.ListRevisionsResponse{Revisions: l.found, History: historyProto(g.kb)}
+func (h history) revisionsReply(l *revisionList) *nodev1.KnowledgeBaseReply {
+	out := &granaryv1.ListRevisionsResponse{Revisions: l.found, History: historyProto(h.kb)}
 	if l.next >= l.first {
 		out.NextPageToken = wire.FormatPageToken("r", l.next)
 	}
 	for _, r := range l.found {
-		if d, err := g.findDocument(wire.ResourceID(r.GetDocument())); err == nil && d.CreatedSeq <= r.GetRevision() {
+		if d, err := h.findDocument(wire.ResourceID(r.GetDocument())); err == nil && d.CreatedSeq <= r.GetRevision() {
 			r.DisplayName = d.Name
 		}
 	}
@@ -175,18 +180,18 @@ func (l *revisionList) visit(e journal.Event) error {
 	return nil
 }
 
-// decideRestoreRevision restores documents to their state at a revision, all in one commit.
-func (g *kbGrain) decideRestoreRevision(m *nodev1.KnowledgeBaseCall) (decision, error) {
+// decideRestore restores documents to their state at a revision, all in one commit.
+func (h history) decideRestore(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRestore()
-	events, restored, err := g.kb.RestoreTo(r.GetRevision(), r.GetDocumentIds(), r.GetDeleteNewer())
+	events, restored, err := h.kb.RestoreTo(r.GetRevision(), r.GetDocumentIds(), r.GetDeleteNewer())
 	setRequester(events, m.GetHeader().GetPrincipal())
-	out := &granaryv1.RestoreKnowledgeBaseResponse{PreviousRevision: g.Head(), Counts: make(map[string]int64)}
+	out := &granaryv1.RestoreKnowledgeBaseResponse{PreviousRevision: h.Head(), Counts: make(map[string]int64)}
 	slices.SortStableFunc(restored, func(a, b kb.Restored) int { return cmp.Compare(b.Outcome, a.Outcome) })
 	for i, d := range restored {
 		outcome := granaryv1.RestoreOutcome(d.Outcome)
 		out.Counts[strings.TrimPrefix(outcome.String(), "RESTORE_OUTCOME_")]++
 		if i < kb.MaxRestoredListed {
-			out.Documents = append(out.Documents, &granaryv1.RestoredDocument{Document: wire.DocumentName(g.ID().ID, d.ID), DisplayName: d.Name,
+			out.Documents = append(out.Documents, &granaryv1.RestoredDocument{Document: wire.DocumentName(h.ID().ID, d.ID), DisplayName: d.Name,
 				Outcome: outcome, FormerVersion: d.FormerVersion, Version: d.Version})
 		}
 	}

@@ -73,18 +73,18 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_DropFile]():          {kindWrite, noUse, decided((*kbGrain).decideDropFile)},
 
 	// Access rules
-	key[nodev1.KnowledgeBaseCall_SetAccessRule]():    {kindWrite, noUse, decided((*kbGrain).decideSetAccessRule)},
-	key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {kindWrite, noUse, decided((*kbGrain).decideDeleteAccessRule)},
-	key[nodev1.KnowledgeBaseCall_GetAccessRule]():    {kindRead, noUse, ifExists(fromState((*kbGrain).getAccessRule))},
-	key[nodev1.KnowledgeBaseCall_ListAccessRules]():  {kindRead, noUse, ifExists(fromState((*kbGrain).listAccessRules))},
-	key[nodev1.KnowledgeBaseCall_ExplainAccess]():    {kindRead, noUse, (*kbGrain).explainAccess},
-	key[nodev1.KnowledgeBaseCall_CheckVisible]():     {kindRead, noUse, ifExists(fromState((*kbGrain).checkVisible))},
+	key[nodev1.KnowledgeBaseCall_SetAccessRule]():    {kindWrite, noUse, decided(decidedBy(accessRulesOf, accessRules.decideSet))},
+	key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {kindWrite, noUse, decided(decidedBy(accessRulesOf, accessRules.decideDelete))},
+	key[nodev1.KnowledgeBaseCall_GetAccessRule]():    {kindRead, noUse, ifExists(fromState(readBy(accessRulesOf, accessRules.get)))},
+	key[nodev1.KnowledgeBaseCall_ListAccessRules]():  {kindRead, noUse, ifExists(fromState(readBy(accessRulesOf, accessRules.list)))},
+	key[nodev1.KnowledgeBaseCall_ExplainAccess]():    {kindRead, noUse, handledBy(accessRulesOf, accessRules.explain)},
+	key[nodev1.KnowledgeBaseCall_CheckVisible]():     {kindRead, noUse, ifExists(fromState(readBy(accessRulesOf, accessRules.checkVisible)))},
 
 	// History
 	key[nodev1.KnowledgeBaseCall_ReadEvents]():         {kindRead, noUse, (*kbGrain).readEvents},
-	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {kindRead, noUse, (*kbGrain).listDocumentEvents},
-	key[nodev1.KnowledgeBaseCall_ListRevisions]():      {kindRead, noUse, onceCreated((*kbGrain).listRevisions)},
-	key[nodev1.KnowledgeBaseCall_Restore]():            {kindWrite, countsAsUse, decided((*kbGrain).decideRestoreRevision)},
+	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {kindRead, noUse, handledBy(historyOf, history.listDocumentEvents)},
+	key[nodev1.KnowledgeBaseCall_ListRevisions]():      {kindRead, noUse, onceCreated(handledBy(historyOf, history.listRevisions))},
+	key[nodev1.KnowledgeBaseCall_Restore]():            {kindWrite, countsAsUse, decided(decidedBy(historyOf, history.decideRestore))},
 
 	// Export and import
 	key[nodev1.KnowledgeBaseCall_ReadExport]():  {kindRead, noUse, withSettings(ifExists(fromState((*kbGrain).readExport)))},
@@ -121,29 +121,29 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_SyncItem]():          {kindWrite, noUse, decided(decideSyncItem)},
 
 	// Drafts
-	key[nodev1.KnowledgeBaseCall_GetDraft]():          {kindRead, noUse, draftAccess((*kbGrain).getDraft)},
-	key[nodev1.KnowledgeBaseCall_ListDrafts]():        {kindRead, noUse, draftAccess((*kbGrain).listDrafts)},
-	key[nodev1.KnowledgeBaseCall_RemoveDraftSource](): {kindRead, noUse, draftAccess((*kbGrain).removeDraftSource)},
-	key[nodev1.KnowledgeBaseCall_DeleteDraft]():       {kindRead, noUse, draftAccess((*kbGrain).deleteDraft)},
-	key[nodev1.KnowledgeBaseCall_CreateDraft]():       {kindRead, noUse, draftWork((*kbGrain).createDraft)},
+	key[nodev1.KnowledgeBaseCall_GetDraft]():          {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).get))},
+	key[nodev1.KnowledgeBaseCall_ListDrafts]():        {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).list))},
+	key[nodev1.KnowledgeBaseCall_RemoveDraftSource](): {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).removeSource))},
+	key[nodev1.KnowledgeBaseCall_DeleteDraft]():       {kindRead, noUse, draftAccess(handledBy(draftsOf, (*draftSessions).delete))},
+	key[nodev1.KnowledgeBaseCall_CreateDraft]():       {kindRead, noUse, draftWork(handledBy(draftsOf, (*draftSessions).create))},
 	key[nodev1.KnowledgeBaseCall_AddDraftSource]():    {kindRead, noUse, draftWork((*kbGrain).addDraftSource)},
-	key[nodev1.KnowledgeBaseCall_PreviewDraft]():      {kindRead, noUse, draftWork((*kbGrain).previewDraft)},
-	key[nodev1.KnowledgeBaseCall_EstimateDraft]():     {kindRead, noUse, draftWork((*kbGrain).estimateDraft)},
+	key[nodev1.KnowledgeBaseCall_PreviewDraft]():      {kindRead, noUse, draftWork(handledBy(draftsOf, (*draftSessions).preview))},
+	key[nodev1.KnowledgeBaseCall_EstimateDraft]():     {kindRead, noUse, draftWork(handledBy(draftsOf, (*draftSessions).estimate))},
 	key[nodev1.KnowledgeBaseCall_CommitDraft]():       {kindWrite, countsAsUse, (*kbGrain).commitDraft},
 
 	// Search quality
 	key[nodev1.KnowledgeBaseCall_GetAnalytics]():         {kindRead, noUse, onceCreated((*kbGrain).getAnalytics)},
 	key[nodev1.KnowledgeBaseCall_ListUnanswered]():       {kindRead, noUse, onceCreated((*kbGrain).listUnanswered)},
 	key[nodev1.KnowledgeBaseCall_DeleteUnanswered]():     {kindRead, noUse, onceCreated((*kbGrain).deleteUnanswered)},
-	key[nodev1.KnowledgeBaseCall_ListFeedback]():         {kindRead, noUse, ifExists((*kbGrain).listFeedback)},
+	key[nodev1.KnowledgeBaseCall_ListFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.listFeedback))},
 	key[nodev1.KnowledgeBaseCall_GiveFeedback]():         {kindWrite, noUse, decided((*kbGrain).decideGiveFeedback)},
-	key[nodev1.KnowledgeBaseCall_ListTestQuestions]():    {kindRead, noUse, onceCreated(fromState((*kbGrain).listTestQuestions))},
-	key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {kindRead, noUse, onceCreated((*kbGrain).suggestTestQuestions)},
-	key[nodev1.KnowledgeBaseCall_SetTestQuestions]():     {kindWrite, noUse, decided((*kbGrain).decideSetTestQuestions)},
-	key[nodev1.KnowledgeBaseCall_DeleteTestQuestions]():  {kindWrite, noUse, decided((*kbGrain).decideDeleteTestQuestions)},
-	key[nodev1.KnowledgeBaseCall_ListTestRuns]():         {kindRead, noUse, onceCreated(fromState((*kbGrain).listTestRuns))},
-	key[nodev1.KnowledgeBaseCall_GetTestRun]():           {kindRead, noUse, onceCreated((*kbGrain).getTestRun)},
-	key[nodev1.KnowledgeBaseCall_RecordTestRun]():        {kindWrite, noUse, decided((*kbGrain).decideRecordTestRun)},
+	key[nodev1.KnowledgeBaseCall_ListTestQuestions]():    {kindRead, noUse, onceCreated(fromState(readBy(evaluationOf, evaluation.listQuestions)))},
+	key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {kindRead, noUse, onceCreated(handledBy(evaluationOf, evaluation.suggestQuestions))},
+	key[nodev1.KnowledgeBaseCall_SetTestQuestions]():     {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideSetQuestions))},
+	key[nodev1.KnowledgeBaseCall_DeleteTestQuestions]():  {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideDeleteQuestions))},
+	key[nodev1.KnowledgeBaseCall_ListTestRuns]():         {kindRead, noUse, onceCreated(fromState(readBy(evaluationOf, evaluation.listRuns)))},
+	key[nodev1.KnowledgeBaseCall_GetTestRun]():           {kindRead, noUse, onceCreated(handledBy(evaluationOf, evaluation.getRun))},
+	key[nodev1.KnowledgeBaseCall_RecordTestRun]():        {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideRecordRun))},
 
 	// Restore from a backup. A reservation is proved by its commit.
 	key[nodev1.KnowledgeBaseCall_ReserveForRestore](): {kindWrite, noUse, (*kbGrain).reserveForRestore},

@@ -19,6 +19,11 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
+// evaluation serves the operations on feedback, test questions and test runs.
+type evaluation struct{ *base }
+
+func evaluationOf(g *kbGrain) evaluation { return evaluation{&g.base} }
+
 // decideGiveFeedback records a user's feedback on a search or an answer.
 func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r, h := m.GetGiveFeedback(), m.GetHeader()
@@ -53,9 +58,9 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 }
 
 // listFeedback reads a page of feedback from the journal, newest first.
-func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListFeedback()
-	before := g.Head() + 1
+	before := ev.Head() + 1
 	if t := r.GetPageToken(); t != "" {
 		var ok bool
 		if before, ok = wire.ParsePageToken(t, "f"); !ok {
@@ -66,7 +71,7 @@ func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	size := min(wire.PageSize(r.GetPageSize(), 200), 200)
 	var page []int64
 	next := ""
-	for _, mark := range slices.Backward(g.kb.Evaluation.Feedback()) {
+	for _, mark := range slices.Backward(ev.kb.Evaluation.Feedback()) {
 		if mark.Seq >= before || r.GetKind() != 0 && mark.Kind != kb.FeedbackKind(r.GetKind()) {
 			continue
 		}
@@ -76,9 +81,9 @@ func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		page = append(page, mark.Seq)
 	}
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		out := &granaryv1.ListFeedbackResponse{NextPageToken: next}
-		events, err := kbread.ReadEventsDescending(ctx, g.cfg.Store, g.ID(), page)
+		events, err := kbread.ReadEventsDescending(ctx, ev.cfg.Store, ev.ID(), page)
 		if err != nil {
 			return nil, err
 		}
@@ -91,22 +96,22 @@ func (g *kbGrain) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 			if !f.At.IsZero() {
 				e.Time, by = f.At, f.By
 			}
-			out.Feedback = append(out.Feedback, feedbackProto(g.ID().ID, f, by, e))
+			out.Feedback = append(out.Feedback, feedbackProto(ev.ID().ID, f, by, e))
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_FeedbackList{FeedbackList: out}}, nil
 	})
 }
 
-func (g *kbGrain) listTestQuestions(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	reply := questionsReply(g.kb.Evaluation.TestQuestions(), g.existingDocument)
+func (ev evaluation) listQuestions(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	reply := questionsReply(ev.kb.Evaluation.TestQuestions(), ev.existingDocument)
 	list := reply.GetTestQuestions()
-	list.Revision, list.QuestionsHash = g.kb.Evaluation.ContentRevision(), quality.Hash(g.kb.Evaluation.TestQuestions())
+	list.Revision, list.QuestionsHash = ev.kb.Evaluation.ContentRevision(), quality.Hash(ev.kb.Evaluation.TestQuestions())
 	return reply
 }
 
 // existingDocument returns a document, or nil if it is deleted or being deleted.
-func (g *kbGrain) existingDocument(id string) *kb.Document {
-	d, err := g.findDocument(id)
+func (b *base) existingDocument(id string) *kb.Document {
+	d, err := b.findDocument(id)
 	if err != nil || d.State == kb.StateDeleting {
 		return nil
 	}
@@ -132,18 +137,18 @@ func questionsReply(questions []kb.TestQuestion, document func(id string) *kb.Do
 // maxSuggestionFeedback is how many of the newest feedback entries test questions are suggested from.
 const maxSuggestionFeedback = 1000
 
-// suggestTestQuestions derives test questions from the feedback on documents that still exist.
-func (g *kbGrain) suggestTestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
-	marks, set := g.kb.Evaluation.Feedback(), g.kb.Evaluation.TestQuestions()
+// suggestQuestions derives test questions from the feedback on documents that still exist.
+func (ev evaluation) suggestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	marks, set := ev.kb.Evaluation.Feedback(), ev.kb.Evaluation.TestQuestions()
 	var seqs []int64
 	documents := make(map[string]*kb.Document)
 	for _, mark := range slices.Backward(marks[max(0, len(marks)-maxSuggestionFeedback):]) {
-		if d := g.existingDocument(mark.Document); d != nil {
+		if d := ev.existingDocument(mark.Document); d != nil {
 			seqs, documents[d.ID] = append(seqs, mark.Seq), d
 		}
 	}
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		events, err := kbread.ReadEventsDescending(ctx, g.cfg.Store, g.ID(), seqs)
+	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		events, err := kbread.ReadEventsDescending(ctx, ev.cfg.Store, ev.ID(), seqs)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +164,7 @@ func (g *kbGrain) suggestTestQuestions(c grain.Call, _ *nodev1.KnowledgeBaseCall
 	})
 }
 
-func (g *kbGrain) decideSetTestQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
+func (ev evaluation) decideSetQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetSetTestQuestions()
 	questions := make([]kb.TestQuestion, len(r.GetQuestions()))
 	for i, q := range r.GetQuestions() {
@@ -168,52 +173,52 @@ func (g *kbGrain) decideSetTestQuestions(m *nodev1.KnowledgeBaseCall) (decision,
 			questions[i].Documents = append(questions[i].Documents, d.GetId())
 		}
 	}
-	changed, err := g.kb.Evaluation.SetTestQuestions(questions, r.GetArchived())
+	changed, err := ev.kb.Evaluation.SetTestQuestions(questions, r.GetArchived())
 	if err != nil {
 		return decision{}, err
 	}
-	return decision{events: []kb.Event{changed}, reply: func() *nodev1.KnowledgeBaseReply { return questionsReply(changed.Set, g.existingDocument) }}, nil
+	return decision{events: []kb.Event{changed}, reply: func() *nodev1.KnowledgeBaseReply { return questionsReply(changed.Set, ev.existingDocument) }}, nil
 }
 
-func (g *kbGrain) decideDeleteTestQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	events, err := g.kb.Evaluation.DeleteTestQuestions(m.GetDeleteTestQuestions().GetIds())
+func (ev evaluation) decideDeleteQuestions(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	events, err := ev.kb.Evaluation.DeleteTestQuestions(m.GetDeleteTestQuestions().GetIds())
 	return decision{events: events, reply: wire.DoneReply}, err
 }
 
-func (g *kbGrain) decideRecordTestRun(m *nodev1.KnowledgeBaseCall) (decision, error) {
+func (ev evaluation) decideRecordRun(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRecordTestRun()
 	run := r.GetRun()
 	results := make([]kb.TestResult, len(run.GetResults()))
 	for i, result := range run.GetResults() {
 		results[i] = kb.TestResult{Question: result.GetQuestionId(), Rank: int(result.GetRank())}
 	}
-	events, err := g.kb.Evaluation.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
+	events, err := ev.kb.Evaluation.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
 		Model: run.GetModel(), QuestionsHash: run.GetQuestionsHash(), Score: quality.Score(results), Fallbacks: int(run.GetFallbackCount()),
 		Unsettled: run.GetUnsettled()}, results)
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		runs := g.kb.Evaluation.TestRuns()
+		runs := ev.kb.Evaluation.TestRuns()
 		return testRunReply(runs[len(runs)-1], results)
 	}}, err
 }
 
-func (g *kbGrain) listTestRuns(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+func (ev evaluation) listRuns(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	out := &granaryv1.ListTestRunsResponse{}
-	for _, run := range slices.Backward(g.kb.Evaluation.TestRuns()) {
+	for _, run := range slices.Backward(ev.kb.Evaluation.TestRuns()) {
 		out.Runs = append(out.Runs, testRunProto(run))
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestRuns{TestRuns: out}}
 }
 
-func (g *kbGrain) getTestRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+func (ev evaluation) getRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	number := int(m.GetGetTestRun().GetNumber())
-	runs := g.kb.Evaluation.TestRuns()
+	runs := ev.kb.Evaluation.TestRuns()
 	at := slices.IndexFunc(runs, func(r kb.TestRunMark) bool { return r.Number == number })
 	if at < 0 {
-		g.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
+		ev.reply(c, wire.ErrorReply(kb.Errorf(kb.CodeNotFound, kb.ReasonTestRunNotFound, "test run %d was not found; only the last %d runs are kept", number, kb.MaxTestRuns)))
 		return
 	}
-	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		events, err := kbread.ReadEventsDescending(ctx, g.cfg.Store, g.ID(), []int64{runs[at].Seq})
+	ev.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		events, err := kbread.ReadEventsDescending(ctx, ev.cfg.Store, ev.ID(), []int64{runs[at].Seq})
 		if err != nil {
 			return nil, err
 		}

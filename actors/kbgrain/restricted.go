@@ -157,8 +157,8 @@ func (g *kbGrain) decideAsCaller(m *nodev1.KnowledgeBaseCall, decide decider) (d
 }
 
 // markBypass makes the reply say that the caller bypasses access rules, for the audit log.
-func (g *kbGrain) markBypass(c grain.Call, h *nodev1.Header) grain.Call {
-	if !g.kb.Access.InUse() || h.GetInternal() || !g.seesAll(h) {
+func (b *base) markBypass(c grain.Call, h *nodev1.Header) grain.Call {
+	if !b.kb.Access.InUse() || h.GetInternal() || !b.seesAll(h) {
 		return c
 	}
 	return &bypassCall{c}

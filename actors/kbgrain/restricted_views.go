@@ -144,8 +144,8 @@ func (w *watchers) visibleProgress(wt *watcher) []*granaryv1.Progress {
 }
 
 // checkVisible returns those of some documents, which may be erased, whose events the caller may see.
-func (g *kbGrain) checkVisible(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-	visible := g.kb.Access.HistoryFilter()
+func (a accessRules) checkVisible(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	visible := a.kb.Access.HistoryFilter()
 	ids := slices.DeleteFunc(slices.Clone(m.GetCheckVisible().GetDocumentIds()), func(id string) bool { return !visible(id, 0) })
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Visible{Visible: &nodev1.Visible{DocumentIds: ids}}}
 }

@@ -10,7 +10,7 @@ import (
 
 // authorizeScoped enforces the filter of a scoped token. It denies every operation that is not listed
 // here, so a method that the gateway opens to scoped tokens cannot forget the filter.
-func (g *kbGrain) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
+func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 	caller := m.GetHeader().GetScopedCaller()
 	if caller == nil {
 		return nil
@@ -39,7 +39,7 @@ func (g *kbGrain) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission, "A scoped token cannot use this operation.")
 	}
 	var err error
-	g.asCaller(m, func() { err = g.checkSearchable(wire.ResourceID(document), caller.GetFilter()) })
+	b.asCaller(m, func() { err = b.checkSearchable(wire.ResourceID(document), caller.GetFilter()) })
 	return err
 }
 
@@ -53,17 +53,17 @@ func checkScopedSearch(op *nodev1.KnowledgeBaseCall_Search) error {
 }
 
 // checkSearchable fails as for a missing document, unless a search with the filter can return the document.
-func (g *kbGrain) checkSearchable(id, filter string) error {
+func (b *base) checkSearchable(id, filter string) error {
 	parsed, err := retrieval.ParseScopeFilter(filter)
 	if err != nil {
 		return err
 	}
-	d, err := g.kb.Find(id)
+	d, err := b.kb.Find(id)
 	if err != nil {
 		return err
 	}
 	if d.Live == nil || !storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, nil, nil).Matches(parsed) {
-		return kb.NoDocument(g.ID().ID, id)
+		return kb.NoDocument(b.ID().ID, id)
 	}
 	return nil
 }

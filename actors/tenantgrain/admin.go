@@ -88,7 +88,7 @@ func (g *tenantGrain) administer(c grain.Call, h *nodev1.Header, rule func() ([]
 // propagateState starts the work that a changed state makes due, sends the settings to the knowledge
 // bases, and calls then.
 func (g *tenantGrain) propagateState(then func()) {
-	g.purgeWhenDue()
+	g.purge.startWhenDue()
 	g.deliveries.Dispatch()
 	g.publishSettings(then)
 }

@@ -80,11 +80,11 @@ func (g *tenantGrain) decide(c grain.Call, h *nodev1.Header, rule func() []kb.Ev
 
 // deferUntilVerified reports whether a reply without a commit has to wait for the read lease. If so, it
 // calls again once ownership is verified.
-func (g *tenantGrain) deferUntilVerified(c grain.Call, verified bool, again func()) bool {
-	if verified || !g.AllCommitted() || g.HasReadLease() {
+func (b *base) deferUntilVerified(c grain.Call, verified bool, again func()) bool {
+	if verified || !b.AllCommitted() || b.HasReadLease() {
 		return false
 	}
-	g.WithReadLease(grain.OrReply(c, again))
+	b.WithReadLease(grain.OrReply(c, again))
 	return true
 }
 
@@ -121,19 +121,19 @@ func (g *tenantGrain) prepare(c grain.Call, h *nodev1.Header, events []kb.Event,
 
 // commitCounters commits counters without events and then sends reply. The call must be
 // idempotent, see [grain.Core.EnqueueCounters].
-func (g *tenantGrain) commitCounters(c grain.Call, reply *nodev1.TenantReply, set []journal.Counter, clear ...string) {
-	w, err := g.EnqueueCounters(set, clear...)
+func (b *base) commitCounters(c grain.Call, reply *nodev1.TenantReply, set []journal.Counter, clear ...string) {
+	w, err := b.EnqueueCounters(set, clear...)
 	if err != nil {
 		c.Reply(nil, err)
 		return
 	}
 	w.Done = grain.OrReply(c, func() { c.Reply(reply, nil) })
-	g.Flush()
+	b.Flush()
 }
 
 // answer replies once everything decided so far is committed.
-func (g *tenantGrain) answer(c grain.Call, r *nodev1.TenantReply) {
-	g.AfterCommitted(grain.OrReply(c, func() { c.Reply(r, nil) }))
+func (b *base) answer(c grain.Call, r *nodev1.TenantReply) {
+	b.AfterCommitted(grain.OrReply(c, func() { c.Reply(r, nil) }))
 }
 
 func doneReply() *nodev1.TenantReply {

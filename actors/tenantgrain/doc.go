@@ -9,6 +9,9 @@
 // concurrency permits among nodes. Those grants change often, so they are counters, which are
 // committed under the same fence.
 //
+// The ledgers, the rate limits, the file work and the purger are parts with their own state and methods. They
+// share base with the grain.
+//
 // # Invariants
 //
 // In addition to those of package grain:

@@ -19,11 +19,11 @@ import (
 func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteFile) {
 	id := wire.ResourceID(op.DeleteFile.GetName())
 	if g.tenant.IsDeletingFile(id) { // an earlier request started the deletion
-		g.afterFileDeleted(c, id, func() { c.Reply(doneReply(), nil) })
+		g.ensureFileWork().afterDeleted(c, id, func() { c.Reply(doneReply(), nil) })
 		return
 	}
 	var found []tenant.File
-	g.queryFiles(c, func(ctx context.Context) (err error) {
+	g.ensureFileWork().query(c, func(ctx context.Context) (err error) {
 		found, err = g.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
 			return g.cfg.Files.Files(ctx, g.ID().Tenant, []string{id})
 		})
@@ -31,68 +31,66 @@ func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 	}, func() {
 		switch {
 		case g.tenant.IsDeletingFile(id):
-			g.afterFileDeleted(c, id, func() { c.Reply(doneReply(), nil) })
+			g.ensureFileWork().afterDeleted(c, id, func() { c.Reply(doneReply(), nil) })
 		case len(found) == 0 || !found[0].Unexpired(g.cfg.Now()) || !h.GetInternal() && !found[0].Allows(h.GetPrincipal(), wire.GrantsOf(h), tenant.RoleEditor):
 			g.answer(c, errorReply(tenant.NoFile(id)))
 		default:
 			g.record(c, h, []kb.Event{g.tenant.DeleteFile(found[0], h.GetPrincipal(), g.cfg.Now())}, doneReply,
-				func(then func()) { g.afterFileDeleted(c, id, then) })
+				func(then func()) { g.ensureFileWork().afterDeleted(c, id, then) })
 		}
 	})
 }
 
-// afterFileDeleted calls then once a file and all its documents are deleted.
-func (g *tenantGrain) afterFileDeleted(c grain.Call, id string, then func()) {
-	if !g.CanDecide() {
+// afterDeleted calls then once a file and all its documents are deleted.
+func (fs *fileWork) afterDeleted(c grain.Call, id string, then func()) {
+	if !fs.CanDecide() {
 		c.Reply(nil, grain.MovedError())
 		return
 	}
-	fs := g.ensureFileWork()
 	fs.waiting[c] = struct{}{}
 	fs.onDeleted[id] = append(fs.onDeleted[id], func() {
 		delete(fs.waiting, c)
 		then()
 	})
-	g.resumeFileDeletions()
+	fs.resumeDeletions()
 }
 
 // canDeleteFiles reports whether single files may be deleted. A purge removes them all by itself.
-func (g *tenantGrain) canDeleteFiles() bool {
-	return g.CanDecide() && g.tenant.State() != tenant.StatePurging
+func (b *base) canDeleteFiles() bool {
+	return b.CanDecide() && b.tenant.State() != tenant.StatePurging
 }
 
-// resumeFileDeletions starts the deletions that are committed and not yet running.
-func (g *tenantGrain) resumeFileDeletions() {
-	if !g.canDeleteFiles() || len(g.tenant.DeletingFiles()) == 0 {
+// resumeDeletions starts the deletions that are committed and not yet running.
+func (fs *fileWork) resumeDeletions() {
+	if !fs.canDeleteFiles() {
 		return
 	}
-	fs := g.ensureFileWork()
-	for _, f := range g.tenant.DeletingFiles() {
-		if f.Seq > g.Committed() || fs.deleting[f.ID] || len(fs.deleting) >= maxConcurrentDeletes {
+	for _, f := range fs.tenant.DeletingFiles() {
+		if f.Seq > fs.Committed() || fs.deleting[f.ID] || len(fs.deleting) >= maxConcurrentDeletes {
 			continue
 		}
 		fs.deleting[f.ID] = true
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), fileTimeout)
 			defer cancel()
-			err := g.eraseFile(ctx, f)
-			g.Tell(&filesMsg{fs.activation, func() { g.finishFileDeletion(f, err) }})
+			err := fs.erase(ctx, f)
+			fs.Tell(&filesMsg{fs, func() { fs.finishDeletion(f, err) }})
 		}()
 	}
 }
 
-// eraseFile deletes a file's documents and its blob, in the background. The list of users is complete,
+// erase deletes a file's documents and its blob, in the background. The list of users is complete,
 // because the file's row is gone and no knowledge base can start to use it.
-func (g *tenantGrain) eraseFile(ctx context.Context, f tenant.DeletingFile) error {
+func (fs *fileWork) erase(ctx context.Context, f tenant.DeletingFile) error {
 	users, err := storeio.ListAll(func(after string) ([]string, error) {
-		return g.cfg.Files.FileUsers(ctx, g.ID().Tenant, f.ID, after, storeio.PageSize)
+		return fs.cfg.Files.FileUsers(ctx, fs.ID().Tenant, f.ID, after, storeio.PageSize)
 	})
 	if err != nil {
 		return err
 	}
 	var mu sync.Mutex
 	var failed []error
-	g.askAll(ctx, users, func() *nodev1.KnowledgeBaseCall {
+	fs.askAll(ctx, users, func() *nodev1.KnowledgeBaseCall {
 		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DropFile{DropFile: &nodev1.DropFile{File: f.ID, Principal: f.By, Expired: f.Expired}}}
 	}, func(_ string, r *nodev1.KnowledgeBaseReply, err error) {
 		if e := r.GetError(); err == nil && e != nil {
@@ -105,48 +103,47 @@ func (g *tenantGrain) eraseFile(ctx context.Context, f tenant.DeletingFile) erro
 	if err := errors.Join(failed...); err != nil {
 		return err
 	}
-	if err := g.cfg.Blobs.DeleteBlob(ctx, g.ID().Tenant, f.Blob); err != nil {
+	if err := fs.cfg.Blobs.DeleteBlob(ctx, fs.ID().Tenant, f.Blob); err != nil {
 		return err
 	}
-	if err := g.cfg.Store.PurgeDeleted(ctx, g.ID()); err != nil {
+	if err := fs.cfg.Store.PurgeDeleted(ctx, fs.ID()); err != nil {
 		return err
 	}
-	return g.cfg.Files.EndFileUses(ctx, g.ID().Tenant, f.ID)
+	return fs.cfg.Files.EndFileUses(ctx, fs.ID().Tenant, f.ID)
 }
 
-// finishFileDeletion commits the end of a deletion, or schedules a retry.
-func (g *tenantGrain) finishFileDeletion(f tenant.DeletingFile, err error) {
-	fs := g.files
-	if !g.canDeleteFiles() {
+// finishDeletion commits the end of a deletion, or schedules a retry.
+func (fs *fileWork) finishDeletion(f tenant.DeletingFile, err error) {
+	if !fs.canDeleteFiles() {
 		delete(fs.deleting, f.ID)
 		return
 	}
 	if err != nil {
-		g.cfg.counts.erasureFailures.Add(1)
-		g.Log().Warn("file deletion failed; will retry", "error", err)
+		fs.cfg.counts.erasureFailures.Add(1)
+		fs.Log().Warn("file deletion failed; will retry", "error", err)
 		time.AfterFunc(fileRetry, func() {
-			g.Tell(&filesMsg{fs.activation, func() {
+			fs.Tell(&filesMsg{fs, func() {
 				delete(fs.deleting, f.ID)
-				g.resumeFileDeletions()
+				fs.resumeDeletions()
 			}})
 		})
 		return
 	}
 	e := &tenant.FileDeleted{ID: f.ID}
-	receipt, err := g.fileReceipt(f)
+	receipt, err := fs.signReceipt(f)
 	if err != nil {
-		g.Log().Error("signing the erasure receipt failed", "error", err)
+		fs.Log().Error("signing the erasure receipt failed", "error", err)
 	} else {
 		e.Receipt = kb.ReceiptPrefix + receipt.Name
 	}
-	w, err := g.Enqueue(tenantState{g.tenant}, grain.System, []kb.Event{e})
+	w, err := fs.Enqueue(tenantState{fs.tenant}, grain.System, []kb.Event{e})
 	if err != nil {
 		return
 	}
 	if e.Receipt != "" {
 		w.Receipts = []journal.Receipt{receipt}
 	}
-	w.SetCounters = append(w.SetCounters, g.addFileUsage(-f.Size))
+	w.SetCounters = append(w.SetCounters, fs.storage().addFileUsage(-f.Size))
 	w.Done = func(err error) {
 		if err != nil {
 			return // abortFileWork fails the waiting calls
@@ -156,59 +153,58 @@ func (g *tenantGrain) finishFileDeletion(f tenant.DeletingFile, err error) {
 			then()
 		}
 		delete(fs.onDeleted, f.ID)
-		g.resumeFileDeletions()
+		fs.resumeDeletions()
 	}
-	g.Flush()
+	fs.Flush()
 }
 
-// fileReceipt returns the erasure receipt of a file. Each knowledge base issues the receipts for its own
+// signReceipt returns the erasure receipt of a file. Each knowledge base issues the receipts for its own
 // documents.
-func (g *tenantGrain) fileReceipt(f tenant.DeletingFile) (journal.Receipt, error) {
-	r := kb.Receipt{Target: "files/" + f.ID, Tenant: g.ID().Tenant, RequestedBy: f.By, RequestTime: f.At.UTC(), CompleteTime: g.cfg.Now(),
-		Reason: kb.ErasedByRequest, Node: g.cfg.Node, Counts: kb.ErasureCounts{Blobs: 1}}
+func (fs *fileWork) signReceipt(f tenant.DeletingFile) (journal.Receipt, error) {
+	r := kb.Receipt{Target: "files/" + f.ID, Tenant: fs.ID().Tenant, RequestedBy: f.By, RequestTime: f.At.UTC(), CompleteTime: fs.cfg.Now(),
+		Reason: kb.ErasedByRequest, Node: fs.cfg.Node, Counts: kb.ErasureCounts{Blobs: 1}}
 	if f.Expired {
 		r.Reason, r.RequestedBy = kb.ErasedExpired, grain.System.Principal
 	}
-	id := kb.ReceiptID(g.ID().Tenant, "", r.Target, f.Seq)
+	id := kb.ReceiptID(fs.ID().Tenant, "", r.Target, f.Seq)
 	r.Name = kb.ReceiptPrefix + id
-	body, err := kb.SealReceipt(g.cfg.ReceiptKey, r)
+	body, err := kb.SealReceipt(fs.cfg.ReceiptKey, r)
 	return journal.Receipt{Name: id, Time: r.CompleteTime, Body: body}, err
 }
 
-// expireFiles deletes expired files. Readers check the expiry time too, so a delay is not visible.
-func (g *tenantGrain) expireFiles() {
-	due := g.tenant.FilesDue()
-	if !g.canDeleteFiles() || due.IsZero() || due.After(g.cfg.Now()) || g.files != nil && g.files.expiring {
+// expire deletes expired files. Readers check the expiry time too, so a delay is not visible.
+func (fs *fileWork) expire() {
+	due := fs.tenant.FilesDue()
+	if !fs.canDeleteFiles() || due.IsZero() || due.After(fs.cfg.Now()) || fs.expiring {
 		return
 	}
-	fs := g.ensureFileWork()
 	fs.expiring, fs.earliestExpiry = true, time.Time{}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), grain.CommitTimeout)
 		defer cancel()
-		list, err := g.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
-			return g.cfg.Files.ExpiringFiles(ctx, g.ID().Tenant, expiryBatch)
+		list, err := fs.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
+			return fs.cfg.Files.ExpiringFiles(ctx, fs.ID().Tenant, expiryBatch)
 		})
-		g.Tell(&filesMsg{fs.activation, func() { g.deleteExpiredFiles(list, err) }})
+		fs.Tell(&filesMsg{fs, func() { fs.deleteExpired(list, err) }})
 	}()
 }
 
-func (g *tenantGrain) deleteExpiredFiles(list []tenant.File, err error) {
-	g.files.expiring = false
+func (fs *fileWork) deleteExpired(list []tenant.File, err error) {
+	fs.expiring = false
 	if err != nil {
-		g.Log().Warn("reading expired files failed; will retry", "error", err)
+		fs.Log().Warn("reading expired files failed; will retry", "error", err)
 		return // the next wake-up retries
 	}
-	if !g.canDeleteFiles() {
+	if !fs.canDeleteFiles() {
 		return
 	}
-	now, next := g.cfg.Now(), g.files.earliestExpiry
+	now, next := fs.cfg.Now(), fs.earliestExpiry
 	var events []kb.Event
 	for _, f := range list {
 		switch {
 		case !f.Unexpired(now):
-			if !g.tenant.IsDeletingFile(f.ID) {
-				events = append(events, g.tenant.DeleteFile(f, "", now))
+			if !fs.tenant.IsDeletingFile(f.ID) {
+				events = append(events, fs.tenant.DeleteFile(f, "", now))
 			}
 		case next.IsZero() || f.ExpireAt.Before(next):
 			next = f.ExpireAt
@@ -217,15 +213,15 @@ func (g *tenantGrain) deleteExpiredFiles(list []tenant.File, err error) {
 	if len(events) == expiryBatch {
 		next = now // there may be more
 	}
-	w, err := g.Enqueue(tenantState{g.tenant}, grain.System, append(events, &tenant.FilesDue{At: next}))
+	w, err := fs.Enqueue(tenantState{fs.tenant}, grain.System, append(events, &tenant.FilesDue{At: next}))
 	if err != nil {
 		return
 	}
 	w.Done = func(err error) {
 		if err == nil {
-			g.resumeFileDeletions()
-			g.expireFiles()
+			fs.resumeDeletions()
+			fs.expire()
 		}
 	}
-	g.Flush()
+	fs.Flush()
 }

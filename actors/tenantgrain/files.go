@@ -30,7 +30,9 @@ import (
 
 // fileWork is the file operations in progress.
 type fileWork struct {
-	activation     *struct{}               // token that tags this activation's messages
+	*base
+	storage func() *storageLedger
+
 	waiting        map[grain.Call]struct{} // calls that wait for the store or for knowledge bases
 	onDeleted      map[string][]func()     // replies to delete requests, by file ID
 	deleting       map[string]bool         // files whose documents are being deleted
@@ -40,8 +42,8 @@ type fileWork struct {
 
 // filesMsg continues background file work on the mailbox.
 type filesMsg struct {
-	activation *struct{}
-	done       func()
+	owner *fileWork
+	done  func()
 }
 
 const (
@@ -54,7 +56,8 @@ const (
 
 func (g *tenantGrain) ensureFileWork() *fileWork {
 	if g.files == nil {
-		g.files = &fileWork{activation: new(struct{}), waiting: make(map[grain.Call]struct{}), onDeleted: make(map[string][]func()), deleting: make(map[string]bool)}
+		g.files = &fileWork{base: &g.base, storage: g.ensureStorage,
+			waiting: make(map[grain.Call]struct{}), onDeleted: make(map[string][]func()), deleting: make(map[string]bool)}
 	}
 	return g.files
 }
@@ -76,7 +79,7 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 	switch {
 	case missing <= 0:
 	case recalled == nil && missing <= slack:
-		g.recall(&storageRequest{call: c, then: func(m *recalledMsg) { g.admitFile(c, h, r, m) }})
+		s.recall(&storageRequest{call: c, then: func(m *recalledMsg) { g.admitFile(c, h, r, m) }})
 		return
 	case recalled != nil && missing <= recalled.maxUnrecalled():
 		c.Reply(nil, recallFailedError())
@@ -101,7 +104,7 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 	if w == nil {
 		return
 	}
-	w.SetCounters = append(w.SetCounters, g.addFileUsage(size))
+	w.SetCounters = append(w.SetCounters, s.addFileUsage(size))
 	if fs := g.ensureFileWork(); !f.ExpireAt.IsZero() && (fs.earliestExpiry.IsZero() || f.ExpireAt.Before(fs.earliestExpiry)) {
 		fs.earliestExpiry = f.ExpireAt
 	}
@@ -114,8 +117,8 @@ func recallFailedError() *kb.Error {
 
 // addFileUsage adjusts the bytes that files use and returns the counter to commit. Files have no unused
 // grant, so they are never part of a recall.
-func (g *tenantGrain) addFileUsage(more int64) journal.Counter {
-	grants := g.ensureStorage().grants
+func (s *storageLedger) addFileUsage(more int64) journal.Counter {
+	grants := s.grants
 	had, _ := grants.Of(fileHolder)
 	used := max(0, had.Value+more)
 	grants.ApplyReport(tenant.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
@@ -123,8 +126,8 @@ func (g *tenantGrain) addFileUsage(more int64) journal.Counter {
 }
 
 // fileOf builds the file of a request. IDs increase with time, because lists are ordered by ID.
-func (g *tenantGrain) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
-	spec, src, now := r.GetSpec(), r.GetSource(), g.cfg.Now()
+func (b *base) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
+	spec, src, now := r.GetSpec(), r.GetSource(), b.cfg.Now()
 	f := tenant.File{ID: "file-" + strings.ReplaceAll(uuid.Must(uuid.NewV7()).String(), "-", ""), Name: spec.GetDisplayName(), Purpose: spec.GetPurpose(),
 		MediaType: spec.GetMediaType(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), Blob: src.GetBlob(), Created: now, By: h.GetPrincipal(), ExpireAt: wire.TimeOf(spec.GetExpireTime())}
 	if ttl := spec.GetTtl(); ttl != nil {
@@ -136,7 +139,7 @@ func (g *tenantGrain) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
 	return f
 }
 
-func (g *tenantGrain) readFiles(ctx context.Context, read func(context.Context) ([]journal.File, error)) ([]tenant.File, error) {
+func (b *base) readFiles(ctx context.Context, read func(context.Context) ([]journal.File, error)) ([]tenant.File, error) {
 	rows, err := read(ctx)
 	out := make([]tenant.File, len(rows))
 	for i := 0; err == nil && i < len(rows); i++ {
@@ -145,21 +148,20 @@ func (g *tenantGrain) readFiles(ctx context.Context, read func(context.Context) 
 	return out, err
 }
 
-// queryFiles runs query in the background on behalf of c, and calls then on the mailbox if it succeeds.
-func (g *tenantGrain) queryFiles(c grain.Call, ask func(context.Context) error, then func()) {
-	fs := g.ensureFileWork()
+// query runs query in the background on behalf of c, and calls then on the mailbox if it succeeds.
+func (fs *fileWork) query(c grain.Call, ask func(context.Context) error, then func()) {
 	fs.waiting[c] = struct{}{}
 	go func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), grain.CommitTimeout)
 		defer cancel()
 		err := ask(ctx)
-		g.Tell(&filesMsg{fs.activation, func() {
+		fs.Tell(&filesMsg{fs, func() {
 			delete(fs.waiting, c)
 			switch {
 			case err != nil:
-				g.Log().Warn("reading files failed", "error", err)
+				fs.Log().Warn("reading files failed", "error", err)
 				c.Reply(nil, grain.ReadError())
-			case !g.CanDecide():
+			case !fs.CanDecide():
 				c.Reply(nil, grain.MovedError())
 			default:
 				then()
@@ -185,7 +187,7 @@ func (g *tenantGrain) abortFileWork(why error) {
 }
 
 func (g *tenantGrain) onFilesMsg(m *filesMsg) {
-	if g.files != nil && g.files.activation == m.activation {
+	if m.owner == g.files {
 		m.done()
 		g.leaveWhenDrained()
 	}

@@ -14,13 +14,18 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
+// base is what the grain shares with its parts.
+type base struct {
+	grain.Core
+	cfg      *Config
+	tenant   *tenant.Tenant
+	counters []journal.Counter // as loaded; the parts initialize themselves from these
+}
+
 // tenantGrain is the virtual actor of one tenant. Its parts are allocated on first use, which keeps an
 // idle tenant small.
 type tenantGrain struct {
-	grain.Core
-	cfg         *Config
-	tenant      *tenant.Tenant
-	counters    []journal.Counter   // as loaded; the parts initialize themselves from these
+	base
 	storage     *storageLedger      // nil until storage is requested
 	permits     *permitLedger       // nil until permits are requested
 	rates       *rateLimits         // nil until tokens are requested
@@ -29,17 +34,18 @@ type tenantGrain struct {
 	drafts      map[string]int64    // expiry of each draft, in Unix seconds; nil until needed
 	files       *fileWork           // nil until a file operation runs
 	deliveries  *webhook.Dispatcher // nil until the tenant has a webhook
-	purge       purgeState
+	purge       purger
 }
 
 // New returns the grain of a tenant.
 func New(cfg *Config, id journal.Identity) actor.Actor {
-	g := &tenantGrain{cfg: cfg}
+	g := &tenantGrain{base: base{cfg: cfg}}
+	g.purge = purger{base: &g.base, host: g}
 	g.Init(cfg.Config, id, g)
 	return g
 }
 
-// tenantState adapts [kb.Tenant] to [grain.State].
+// tenantState adapts [tenant.Tenant] to [grain.State].
 type tenantState struct{ *tenant.Tenant }
 
 func (s tenantState) ApplyEvent(e journal.Event, ev kb.Event) error { return s.Apply(e.Seq, ev) }
@@ -50,11 +56,13 @@ func (tenantState) NeedsCounters() bool { return true }
 func (g *tenantGrain) ReceiveOwn(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *purgeMsg:
-		g.purgeWhenDue()
+		g.purge.startWhenDue()
 	case *purgedMsg:
-		g.onPurgeResult(m)
+		g.purge.receive(m)
 	case *recalledMsg:
-		g.onRecalled(m)
+		if m.ledger == g.storage && g.Err() == nil {
+			m.ledger.finishRecall(m)
+		}
 	case *filesMsg:
 		g.onFilesMsg(m)
 	case *reservationsReleasedMsg:
@@ -106,7 +114,7 @@ func (g *tenantGrain) leaveWhenDrained() {
 
 // leave releases unused rate limit reservations and ends the activation.
 func (g *tenantGrain) leave() {
-	if !g.releaseReservations() { // otherwise leave runs again after that commit
+	if !g.rates.release() { // otherwise leave runs again after that commit
 		g.Leave()
 	}
 }
@@ -132,6 +140,12 @@ func (g *tenantGrain) Adopt(s grain.State, counters []journal.Counter) {
 	g.ensureDispatcher()
 }
 
+// dropParts forgets the state of all parts, after the tenant was erased.
+func (g *tenantGrain) dropParts() {
+	g.counters, g.rates, g.keyUses, g.drafts, g.subscribers, g.storage, g.files = nil, nil, nil, nil, nil, nil, nil
+	g.deliveries.Reset()
+}
+
 // Resume implements [grain.Behavior].
 func (g *tenantGrain) Resume(actor.Context) { g.resumeDueWork() }
 
@@ -143,9 +157,11 @@ func (g *tenantGrain) wake(c grain.Call, _ *nodev1.Header, _ *nodev1.TenantCall_
 
 // resumeDueWork starts all background work that is due.
 func (g *tenantGrain) resumeDueWork() {
-	g.purgeWhenDue()
-	g.expireFiles()
-	g.resumeFileDeletions()
+	g.purge.startWhenDue()
+	if !g.tenant.FilesDue().IsZero() || len(g.tenant.DeletingFiles()) > 0 {
+		g.ensureFileWork().expire()
+		g.files.resumeDeletions()
+	}
 	g.deliveries.Dispatch()
 }
 

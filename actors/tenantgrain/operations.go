@@ -84,8 +84,8 @@ var operations = []operation{
 
 	// Quotas.
 	define(kindRead, (*tenantGrain).getUsage),
-	define(kindRead, query((*tenantGrain).checkStorage)),
-	define(kindLeasedWrite, (*tenantGrain).leasePermits),
+	define(kindRead, onPart((*tenantGrain).ensureStorage, (*storageLedger).check)),
+	define(kindLeasedWrite, onPart((*tenantGrain).ensurePermits, (*permitLedger).lease)),
 
 	// Webhooks.
 	define(kindRead, query((*tenantGrain).getWebhook)),
@@ -107,7 +107,7 @@ var operations = []operation{
 	define(kindUnleased, (*tenantGrain).leaseTokens),
 
 	// Every new grant of storage is committed before the reply.
-	define(kindUnleased, (*tenantGrain).leaseStorage),
+	define(kindUnleased, onPart((*tenantGrain).ensureStorage, (*storageLedger).lease)),
 
 	// A stale answer to these changes nothing: a hint, a statistic and a diagnostic report.
 	define(kindUnleased, (*tenantGrain).wake),
@@ -143,6 +143,11 @@ func define[Op any](kind operationKind, handler func(*tenantGrain, grain.Call, *
 // query turns a function that builds a reply from memory into a handler.
 func query[Op any](reply func(*tenantGrain, *nodev1.Header, Op) *nodev1.TenantReply) func(*tenantGrain, grain.Call, *nodev1.Header, Op) {
 	return func(g *tenantGrain, c grain.Call, h *nodev1.Header, op Op) { g.answer(c, reply(g, h, op)) }
+}
+
+// onPart turns a method of a part into a handler.
+func onPart[Part, Op any](part func(*tenantGrain) Part, handle func(Part, grain.Call, *nodev1.Header, Op)) func(*tenantGrain, grain.Call, *nodev1.Header, Op) {
+	return func(g *tenantGrain, c grain.Call, h *nodev1.Header, op Op) { handle(part(g), c, h, op) }
 }
 
 // forOperators restricts an operation to internal calls, which is how a gateway forwards the

@@ -18,6 +18,7 @@ import (
 // holds across moves and crashes. A grant ends when its node returns it, when the cluster view says that
 // the node is gone, or when its lease expires. By then the node has stopped its runs.
 type permitLedger struct {
+	*base
 	grants  *tenant.Allotments
 	renewed map[string]time.Time
 	loaded  time.Time
@@ -75,7 +76,7 @@ func (l *permitLedger) inUse() (n int64) {
 
 func (g *tenantGrain) ensurePermits() *permitLedger {
 	if g.permits == nil {
-		g.permits = &permitLedger{grants: tenant.NewAllotments(), renewed: make(map[string]time.Time), loaded: g.cfg.Now()}
+		g.permits = &permitLedger{base: &g.base, grants: tenant.NewAllotments(), renewed: make(map[string]time.Time), loaded: g.cfg.Now()}
 		for _, c := range g.counters {
 			if holder, ok := strings.CutPrefix(c.Name, permitPrefix); ok {
 				g.permits.grants.Load(holder, c.Epoch, c.Value)
@@ -87,49 +88,49 @@ func (g *tenantGrain) ensurePermits() *permitLedger {
 
 // isReplaced reports whether a node other than the caller can no longer run anything. On a
 // single node, any other holder is an earlier process.
-func (g *tenantGrain) isReplaced(node string) bool {
-	return g.cfg.SingleNode || g.cfg.Gone != nil && g.cfg.Gone(node)
+func (l *permitLedger) isReplaced(node string) bool {
+	return l.cfg.SingleNode || l.cfg.Gone != nil && l.cfg.Gone(node)
 }
 
-// leasePermits grants, renews or takes back the permits of a node.
-func (g *tenantGrain) leasePermits(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeasePlaces) {
+// lease grants, renews or takes back the permits of a node.
+func (l *permitLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeasePlaces) {
 	q := op.LeasePlaces
-	if g.cfg.Gone != nil && g.cfg.Gone(q.GetHolder()) { // the node was declared dead and does not know it yet
+	if l.cfg.Gone != nil && l.cfg.Gone(q.GetHolder()) { // the node was declared dead and does not know it yet
 		c.Reply(nil, grain.MovedError())
 		return
 	}
-	s, limit := g.ensurePermits(), g.tenant.Limits().ConcurrentProcessing
-	clear := s.reclaim(q.GetHolder(), g.cfg.Now(), g.isReplaced)
-	had, exists := s.grants.Of(q.GetHolder())
+	limit := l.tenant.Limits().ConcurrentProcessing
+	clear := l.reclaim(q.GetHolder(), l.cfg.Now(), l.isReplaced)
+	had, exists := l.grants.Of(q.GetHolder())
 	used := q.GetUsed()
 	if !exists {
 		used = 0 // the grant has ended, and other nodes may hold its permits
 	}
-	if !s.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
-		g.answer(c, permitReply(had, had.Value, limit))
+	if !l.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetHolder(), Version: q.GetVersion(), Held: q.GetHeld(), Used: used, Wish: q.GetWant()}) {
+		l.answer(c, permitReply(had, had.Value, limit))
 		return
 	}
-	s.renewed[q.GetHolder()] = g.cfg.Now()
-	share := s.fairShare(q.GetHolder(), limit)
-	held, _ := s.grants.Of(q.GetHolder())
+	l.renewed[q.GetHolder()] = l.cfg.Now()
+	share := l.fairShare(q.GetHolder(), limit)
+	held, _ := l.grants.Of(q.GetHolder())
 	// Grant what is free, up to the fair share.
-	if more := min(share-held.Value, limit-s.grants.Sum()); more > 0 {
-		s.grants.Grow(q.GetHolder(), held.Value+more, 0, limit, 0)
+	if more := min(share-held.Value, limit-l.grants.Sum()); more > 0 {
+		l.grants.Grow(q.GetHolder(), held.Value+more, 0, limit, 0)
 	}
-	now, _ := s.grants.Of(q.GetHolder())
+	now, _ := l.grants.Of(q.GetHolder())
 	reply := permitReply(now, share, limit)
 	var set []journal.Counter
 	switch {
 	case now.Value == 0 && q.GetWant() == 0:
-		clear = append(clear, s.drop(q.GetHolder()))
+		clear = append(clear, l.drop(q.GetHolder()))
 	case !exists || now.Value != had.Value || q.GetHeld() != had.Value:
 		set = append(set, journal.Counter{Name: permitPrefix + q.GetHolder(), Epoch: now.Version, Value: now.Value})
 	}
 	if len(set) == 0 && len(clear) == 0 {
-		g.answer(c, reply)
+		l.answer(c, reply)
 		return
 	}
-	g.commitCounters(c, reply, set, clear...)
+	l.commitCounters(c, reply, set, clear...)
 }
 
 func permitReply(a tenant.Allotment, share, limit int64) *nodev1.TenantReply {
@@ -137,8 +138,8 @@ func permitReply(a tenant.Allotment, share, limit int64) *nodev1.TenantReply {
 		Version: a.Version, Granted: a.Value, Share: share, Limit: limit, Ttl: durationpb.New(sched.PermitTTL)}}}
 }
 
-func (g *tenantGrain) permitQuota() *granaryv1.Quota {
-	limit, sum, used := g.tenant.Limits().ConcurrentProcessing, g.ensurePermits().grants.Sum(), g.ensurePermits().inUse()
+func (l *permitLedger) quota() *granaryv1.Quota {
+	limit, sum, used := l.tenant.Limits().ConcurrentProcessing, l.grants.Sum(), l.inUse()
 	return &granaryv1.Quota{Metric: metricProcessing, Limit: limit, Base: limit, Used: used,
 		GrantedUnused: max(0, sum-used), Remaining: max(0, limit-max(sum, used))}
 }

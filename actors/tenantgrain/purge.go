@@ -47,8 +47,17 @@ type (
 	}
 )
 
-// purgeState is the progress of a purge in this activation.
-type purgeState struct {
+// purgeHost is what the purger needs of the grain.
+type purgeHost interface {
+	publishSettings(then func())
+	dropParts()
+}
+
+// purger erases a deleted tenant. It holds the progress of the purge in this activation.
+type purger struct {
+	*base
+	host purgeHost
+
 	running   bool
 	finishing bool // the tenant itself is being erased; no decision is made
 	erasedAt  time.Time
@@ -57,7 +66,7 @@ type purgeState struct {
 }
 
 // abort stops the timer and the running step.
-func (p *purgeState) abort() {
+func (p *purger) abort() {
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -66,130 +75,130 @@ func (p *purgeState) abort() {
 	}
 }
 
-// purgeWhenDue starts or resumes a purge that is due, or schedules a check for later.
-func (g *tenantGrain) purgeWhenDue() {
-	if !g.CanDecide() || g.purge.running {
+// startWhenDue starts or resumes a purge that is due, or schedules a check for later.
+func (p *purger) startWhenDue() {
+	if !p.CanDecide() || p.running {
 		return
 	}
-	at := g.tenant.PurgeAt()
+	at := p.tenant.PurgeAt()
 	switch {
 	case at.IsZero():
 		return
-	case g.tenant.State() == tenant.StatePurging:
-		g.startPurge()
+	case p.tenant.State() == tenant.StatePurging:
+		p.start()
 		return
-	case g.cfg.Now().Before(at):
-		g.schedulePurge(at.Sub(g.cfg.Now()))
+	case p.cfg.Now().Before(at):
+		p.schedule(at.Sub(p.cfg.Now()))
 		return
 	}
-	g.purge.running = true
-	w, err := g.Enqueue(tenantState{g.tenant}, grain.System, g.tenant.Purge(g.cfg.Now()))
+	p.running = true
+	w, err := p.Enqueue(tenantState{p.tenant}, grain.System, p.tenant.Purge(p.cfg.Now()))
 	if err != nil {
 		return
 	}
 	w.Done = func(err error) {
-		g.purge.running = false
+		p.running = false
 		if err == nil {
-			g.publishSettings(func() { g.Tell(&purgeMsg{}) })
+			p.host.publishSettings(func() { p.Tell(&purgeMsg{}) })
 		}
 	}
-	g.Flush()
+	p.Flush()
 }
 
-// schedulePurge checks again after a delay, or after a day at the latest.
-func (g *tenantGrain) schedulePurge(after time.Duration) {
-	if g.purge.timer != nil {
-		g.purge.timer.Stop()
+// schedule checks again after a delay, or after a day at the latest.
+func (p *purger) schedule(after time.Duration) {
+	if p.timer != nil {
+		p.timer.Stop()
 	}
-	g.purge.timer = time.AfterFunc(min(max(after, time.Millisecond), 24*time.Hour), func() { g.Tell(&purgeMsg{}) })
+	p.timer = time.AfterFunc(min(max(after, time.Millisecond), 24*time.Hour), func() { p.Tell(&purgeMsg{}) })
 }
 
-// startPurge erases the knowledge bases in the background. They unregister as they go, so the tenant's
+// start erases the knowledge bases in the background. They unregister as they go, so the tenant's
 // journal stays writable until they are done.
-func (g *tenantGrain) startPurge() {
-	g.purge.running = true
-	fence := g.Fence()
-	g.runPurgeStep(func(ctx context.Context) { g.Tell(&purgedMsg{fence: fence, err: g.purgeKnowledgeBases(ctx)}) })
+func (p *purger) start() {
+	p.running = true
+	fence := p.Fence()
+	p.runStep(func(ctx context.Context) { p.Tell(&purgedMsg{fence: fence, err: p.purgeKnowledgeBases(ctx)}) })
 }
 
-func (g *tenantGrain) runPurgeStep(work func(context.Context)) {
+func (p *purger) runStep(work func(context.Context)) {
 	ctx, cancel := context.WithTimeout(context.Background(), purgeTimeout)
-	g.purge.cancel = cancel
+	p.cancel = cancel
 	go func() {
 		defer cancel()
 		work(ctx)
 	}()
 }
 
-// finishPurge erases the tenant itself. The grain makes no more decisions meanwhile.
-func (g *tenantGrain) finishPurge() {
-	g.purge.finishing = true
-	if !g.AllCommitted() {
-		g.AfterCommitted(func(err error) {
+// finish erases the tenant itself. The grain makes no more decisions meanwhile.
+func (p *purger) finish() {
+	p.finishing = true
+	if !p.AllCommitted() {
+		p.AfterCommitted(func(err error) {
 			if err == nil {
-				g.finishPurge()
+				p.finish()
 			}
 		})
 		return
 	}
-	fence, last := g.Fence(), g.SnapshotPosition()
-	blank := g.tenant.PurgeTombstone()
+	fence, last := p.Fence(), p.SnapshotPosition()
+	blank := p.tenant.PurgeTombstone()
 	purgingState := blank.Freeze()
-	g.purge.erasedAt = g.cfg.Now()
-	blank.ResetTo(last.Seq, g.purge.erasedAt)
+	p.erasedAt = p.cfg.Now()
+	blank.ResetTo(last.Seq, p.erasedAt)
 	freedState := blank.Freeze()
-	g.runPurgeStep(func(ctx context.Context) {
-		g.Tell(&purgedMsg{fence: fence, finished: true, err: g.eraseSelf(ctx, fence, last, purgingState, freedState)})
+	p.runStep(func(ctx context.Context) {
+		p.Tell(&purgedMsg{fence: fence, finished: true, err: p.eraseSelf(ctx, fence, last, purgingState, freedState)})
 	})
 }
 
 // eraseSelf destroys the keys and erases the journal, between two snapshots at its head. The first
 // snapshot holds only the purging state. A successor that takes over midway therefore continues the purge,
 // and never shows leftovers to a new tenant of the same name.
-func (g *tenantGrain) eraseSelf(ctx context.Context, fence journal.Fence, last journal.Snapshot, purgingState, freedState func() ([]byte, error)) error {
+func (p *purger) eraseSelf(ctx context.Context, fence journal.Fence, last journal.Snapshot, purgingState, freedState func() ([]byte, error)) error {
 	save := func(encode func() ([]byte, error)) error {
 		state, err := encode()
 		if err != nil {
 			return err
 		}
-		return g.cfg.Store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: last.Seq, State: state, Hash: last.Hash, Blank: true})
+		return p.cfg.Store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: last.Seq, State: state, Hash: last.Hash, Blank: true})
 	}
 	if err := save(purgingState); err != nil {
 		return err
 	}
-	if g.cfg.Vectors != nil { // late writes of knowledge bases that are already erased
-		if err := g.cfg.Vectors.DeleteTenantPoints(ctx, g.ID().Tenant); err != nil {
+	if p.cfg.Vectors != nil { // late writes of knowledge bases that are already erased
+		if err := p.cfg.Vectors.DeleteTenantPoints(ctx, p.ID().Tenant); err != nil {
 			return err
 		}
 	}
-	request := g.findDeleteRequest(ctx, last.Seq)
-	if g.cfg.Shredder != nil {
-		if err := g.cfg.Shredder.Destroy(ctx, g.ID().Tenant); err != nil {
+	request := p.findDeleteRequest(ctx, last.Seq)
+	if p.cfg.Shredder != nil {
+		if err := p.cfg.Shredder.Destroy(ctx, p.ID().Tenant); err != nil {
 			return err
 		}
 	}
 	// This follows the keys, so nothing that a new tenant of this name could read can be added afterwards.
-	if err := g.cfg.TTLStore.ClearEntries(ctx, g.ID().Tenant); err != nil {
+	if err := p.cfg.TTLStore.ClearEntries(ctx, p.ID().Tenant); err != nil {
 		return err
 	}
-	receipt, err := g.purgeReceipt(ctx, request, last)
+	receipt, err := p.signReceipt(ctx, request, last)
 	if err != nil {
 		return err
 	}
-	err = g.cfg.Store.Append(ctx, fence, journal.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []journal.Receipt{receipt}})
+	err = p.cfg.Store.Append(ctx, fence, journal.Batch{Head: last.Seq, DropReceipts: true, AddReceipts: []journal.Receipt{receipt}})
 	if err != nil {
 		return err
 	}
-	if g.cfg.Usage != nil {
-		if err := g.cfg.Usage.EndUsage(ctx, fence, g.purge.erasedAt); err != nil {
+	if p.cfg.Usage != nil {
+		if err := p.cfg.Usage.EndUsage(ctx, fence, p.erasedAt); err != nil {
 			return err
 		}
 	}
-	if err := g.cfg.Store.EndTenant(ctx, fence); err != nil {
+	if err := p.cfg.Store.EndTenant(ctx, fence); err != nil {
 		return err
 	}
 	// Erasing the journal also removes the wake-up row, so it must follow all other steps.
-	if err := g.cfg.Store.Erase(ctx, fence); err != nil {
+	if err := p.cfg.Store.Erase(ctx, fence); err != nil {
 		return err
 	}
 	return save(freedState)
@@ -197,14 +206,14 @@ func (g *tenantGrain) eraseSelf(ctx context.Context, fence journal.Fence, last j
 
 // purgeKnowledgeBases deletes every knowledge base and waits for its erasure. It lists owner rows, which
 // also cover knowledge bases that never registered, and repeats until a pass finds none left.
-func (g *tenantGrain) purgeKnowledgeBases(ctx context.Context) error {
+func (p *purger) purgeKnowledgeBases(ctx context.Context) error {
 	for {
-		left, err := g.purgePass(ctx)
+		left, err := p.purgePass(ctx)
 		if err != nil {
 			return err
 		}
 		if left == 0 {
-			return g.purgeUploads(ctx)
+			return p.purgeUploads(ctx)
 		}
 		if err := grain.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return err
@@ -214,33 +223,33 @@ func (g *tenantGrain) purgeKnowledgeBases(ctx context.Context) error {
 
 // purgeUploads deletes the blobs of files, and uploads that no document claimed. An upload still in
 // progress becomes unreadable when the keys are destroyed next.
-func (g *tenantGrain) purgeUploads(ctx context.Context) error {
-	for _, owner := range []journal.Identity{g.ID(), {Tenant: g.ID().Tenant}} {
+func (p *purger) purgeUploads(ctx context.Context) error {
+	for _, owner := range []journal.Identity{p.ID(), {Tenant: p.ID().Tenant}} {
 		blobs, err := storeio.ListAll(func(after string) ([]string, error) {
-			return g.cfg.Blobs.ClaimedBlobs(ctx, owner, after, storeio.PageSize)
+			return p.cfg.Blobs.ClaimedBlobs(ctx, owner, after, storeio.PageSize)
 		})
 		for _, b := range blobs {
 			if err == nil {
-				err = g.cfg.Blobs.DeleteBlob(ctx, g.ID().Tenant, b)
+				err = p.cfg.Blobs.DeleteBlob(ctx, p.ID().Tenant, b)
 			}
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return g.cfg.Store.PurgeDeleted(ctx, g.ID())
+	return p.cfg.Store.PurgeDeleted(ctx, p.ID())
 }
 
 // purgePass visits each knowledge base once and counts those that are not erased yet.
-func (g *tenantGrain) purgePass(ctx context.Context) (left int, err error) {
-	q := journal.OwnerQuery{Kind: grain.KindKB, Tenant: g.ID().Tenant, Limit: purgePage}
+func (p *purger) purgePass(ctx context.Context) (left int, err error) {
+	q := journal.OwnerQuery{Kind: grain.KindKB, Tenant: p.ID().Tenant, Limit: purgePage}
 	for {
-		page, err := g.cfg.Directory.Owners(ctx, q)
+		page, err := p.cfg.Directory.Owners(ctx, q)
 		if err != nil {
 			return left, err
 		}
 		for _, o := range page {
-			gone, err := g.purgeKnowledgeBase(ctx, o.Identity.ID)
+			gone, err := p.purgeKnowledgeBase(ctx, o.Identity.ID)
 			if err != nil {
 				return left, err
 			}
@@ -256,12 +265,12 @@ func (g *tenantGrain) purgePass(ctx context.Context) (left int, err error) {
 }
 
 // purgeKnowledgeBase deletes a knowledge base and reports whether it is erased.
-func (g *tenantGrain) purgeKnowledgeBase(ctx context.Context, id string) (gone bool, err error) {
+func (p *purger) purgeKnowledgeBase(ctx context.Context, id string) (gone bool, err error) {
 	ask := func(m *nodev1.KnowledgeBaseCall) error {
 		ctx, cancel := context.WithTimeout(ctx, grain.AskTimeout)
 		defer cancel()
-		m.Header = grain.InternalHeader(g.ID().Tenant)
-		r, err := g.cfg.Asker.Ask(ctx, grain.KindKB, g.ID().Tenant, id, m)
+		m.Header = grain.InternalHeader(p.ID().Tenant)
+		r, err := p.cfg.Asker.Ask(ctx, grain.KindKB, p.ID().Tenant, id, m)
 		if err != nil {
 			return err
 		}
@@ -281,29 +290,28 @@ func (g *tenantGrain) purgeKnowledgeBase(ctx context.Context, id string) (gone b
 	return err == nil, err
 }
 
-// onPurgeResult continues, retries or completes the purge.
-func (g *tenantGrain) onPurgeResult(m *purgedMsg) {
-	if m.fence != g.Fence() || !g.Active() || g.Err() != nil {
+// receive continues, retries or completes the purge.
+func (p *purger) receive(m *purgedMsg) {
+	if m.fence != p.Fence() || !p.Active() || p.Err() != nil {
 		return
 	}
 	if m.err == nil && !m.finished {
-		g.finishPurge()
+		p.finish()
 		return
 	}
-	g.purge.running, g.purge.finishing = false, false
+	p.running, p.finishing = false, false
 	switch {
 	case errors.Is(m.err, journal.ErrFenced):
-		g.Tell(&grain.FenceLost{Fence: m.fence})
+		p.Tell(&grain.FenceLost{Fence: m.fence})
 	case m.err != nil:
-		g.cfg.counts.purgeFailures.Add(1)
-		g.Log().Warn("tenant erasure failed; will retry", "error", m.err)
-		g.schedulePurge(purgeRetry)
+		p.cfg.counts.purgeFailures.Add(1)
+		p.Log().Warn("tenant erasure failed; will retry", "error", m.err)
+		p.schedule(purgeRetry)
 	default:
-		g.cfg.counts.erasedTenants.Add(1)
-		g.Log().Info("tenant erased")
-		g.tenant.ResetTo(g.tenant.Revision(), g.purge.erasedAt)
-		g.MarkJournalErased(g.Committed())
-		g.counters, g.rates, g.keyUses, g.drafts, g.subscribers, g.storage, g.files = nil, nil, nil, nil, nil, nil, nil
-		g.deliveries.Reset()
+		p.cfg.counts.erasedTenants.Add(1)
+		p.Log().Info("tenant erased")
+		p.tenant.ResetTo(p.tenant.Revision(), p.erasedAt)
+		p.MarkJournalErased(p.Committed())
+		p.host.dropParts()
 	}
 }

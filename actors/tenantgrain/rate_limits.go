@@ -16,11 +16,12 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// rateLimits makes the reservations of [kb.Rate] durable, for API calls and vector operations.
+// rateLimits makes the reservations of [tenant.Rate] durable, for API calls and vector operations.
 //
 // Token leases are answered from memory, without the read lease. That is safe because tokens come from a
 // reservation committed under this activation's fence, which every later owner counts as used.
 type rateLimits struct {
+	*base
 	lessor string // identifies this activation
 	meters map[tenant.Meter]*rateMeter
 
@@ -39,20 +40,24 @@ type rateMeter struct {
 // reservationsReleasedMsg says that unused reservations are released, so the grain may leave.
 type reservationsReleasedMsg struct{}
 
-// meter returns a meter, advanced to the current window.
-func (g *tenantGrain) meter(m tenant.Meter) *rateMeter {
+func (g *tenantGrain) ensureRates() *rateLimits {
 	if g.rates == nil {
-		g.rates = &rateLimits{lessor: uuid.NewString(), meters: make(map[tenant.Meter]*rateMeter)}
+		g.rates = &rateLimits{base: &g.base, lessor: uuid.NewString(), meters: make(map[tenant.Meter]*rateMeter)}
 	}
+	return g.rates
+}
+
+// meter returns a meter, advanced to the current window.
+func (l *rateLimits) meter(m tenant.Meter) *rateMeter {
 	if m.Kind() == tenant.MeterCredential {
-		return g.rates.credentialMeter(m, g.cfg.Now())
+		return l.credentialMeter(m, l.cfg.Now())
 	}
-	r := g.rates.meters[m]
+	r := l.meters[m]
 	if r == nil {
-		r = &rateMeter{rate: tenant.NewRate(m, rateRecord(m, g.counters))}
-		g.rates.meters[m] = r
+		r = &rateMeter{rate: tenant.NewRate(m, rateRecord(m, l.counters))}
+		l.meters[m] = r
 	}
-	r.rate.Roll(g.cfg.Now(), m.Base(g.tenant.Limits()))
+	r.rate.Roll(l.cfg.Now(), m.Base(l.tenant.Limits()))
 	return r
 }
 
@@ -108,7 +113,7 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 		return
 	}
 	m := tenant.Meter(q.GetMeter())
-	r := g.meter(m)
+	r := g.ensureRates().meter(m)
 	lease, rec := r.rate.Lease(tenant.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
 		Window: q.GetWindow(), Held: q.GetHeld(), Used: q.GetUsed(), Want: q.GetWant(), Background: q.GetBackground(),
 		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), m.Base(g.tenant.Limits()))
@@ -118,7 +123,7 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 		return
 	}
 	if rec != nil {
-		g.reserve(m, r, *rec, grain.OrReply(c, func() {
+		g.rates.reserve(m, r, *rec, grain.OrReply(c, func() {
 			if !grain.ReplyIfExpired(c) {
 				g.grantTokens(c, q)
 			}
@@ -132,7 +137,7 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 
 // reserve commits a reservation and calls then. If a reservation is already in flight, then waits for that
 // one instead.
-func (g *tenantGrain) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecord, then func(error)) {
+func (l *rateLimits) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecord, then func(error)) {
 	if len(r.parked) >= grain.MaxWaiting {
 		then(grain.BusyError())
 		return
@@ -141,7 +146,7 @@ func (g *tenantGrain) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecor
 	if r.committing {
 		return
 	}
-	w, err := g.EnqueueCounters(rateCounters(m, rec))
+	w, err := l.EnqueueCounters(rateCounters(m, rec))
 	if err != nil {
 		r.wake(err)
 		return
@@ -154,7 +159,7 @@ func (g *tenantGrain) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecor
 		}
 		r.wake(err)
 	}
-	g.Flush()
+	l.Flush()
 }
 
 func (r *rateMeter) wake(err error) {
@@ -165,39 +170,39 @@ func (r *rateMeter) wake(err error) {
 	}
 }
 
-// releaseReservations releases tokens that were reserved but not leased, which the next owner would count
-// as used. It reports whether it started a commit.
-func (g *tenantGrain) releaseReservations() bool {
-	if g.rates == nil || !g.Owned() {
+// release releases tokens that were reserved but not leased, which the next owner would count
+// as used. It reports whether it started a commit. It accepts nil.
+func (l *rateLimits) release() bool {
+	if l == nil || !l.Owned() {
 		return false
 	}
 	var counters []journal.Counter
-	for m, r := range g.rates.meters {
-		if rec := r.rate.ReleaseUnused(g.cfg.Now()); rec != nil {
+	for m, r := range l.meters {
+		if rec := r.rate.ReleaseUnused(l.cfg.Now()); rec != nil {
 			counters = append(counters, rateCounters(m, *rec)...)
 		}
 	}
 	if len(counters) == 0 {
 		return false
 	}
-	w, err := g.EnqueueCounters(counters)
+	w, err := l.EnqueueCounters(counters)
 	if err != nil {
 		return false
 	}
 	w.Done = func(err error) {
 		if err == nil {
-			g.Tell(&reservationsReleasedMsg{})
+			l.Tell(&reservationsReleasedMsg{})
 		}
 	}
-	g.Flush()
+	l.Flush()
 	return true
 }
 
-// rateQuotas returns the usage of the rate limits.
-func (g *tenantGrain) rateQuotas() []*granaryv1.Quota {
+// quotas returns the usage of the rate limits.
+func (l *rateLimits) quotas() []*granaryv1.Quota {
 	out := make([]*granaryv1.Quota, 0, 2)
 	for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
-		u := g.meter(m).rate.Usage(m.Base(g.tenant.Limits()))
+		u := l.meter(m).rate.Usage(m.Base(l.tenant.Limits()))
 		out = append(out, &granaryv1.Quota{Metric: metricOf(m), Limit: u.Base + u.Bank, Base: u.Base, BurstAvailable: u.BurstLeft,
 			Used: u.Used, GrantedUnused: u.GrantedUnused, Remaining: u.Remaining, WindowStart: wire.Timestamp(u.Start), ResetTime: wire.Timestamp(u.Reset)})
 	}

@@ -10,15 +10,15 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// purgeReceipt returns the erasure receipt of a tenant: the sum of its knowledge bases' receipts, plus its
+// signReceipt returns the erasure receipt of a tenant: the sum of its knowledge bases' receipts, plus its
 // own journal. The commit that stores it for operators drops their receipts. If it is issued twice, the
 // first one stays.
-func (g *tenantGrain) purgeReceipt(ctx context.Context, request journal.Event, last journal.Snapshot) (journal.Receipt, error) {
-	r := kb.Receipt{Target: "tenants/" + g.ID().Tenant, Tenant: g.ID().Tenant, RequestedBy: request.Principal, RequestTime: request.Time.UTC(),
-		CompleteTime: g.cfg.Now(), Reason: kb.ErasedByRequest, KeyDestroyed: g.cfg.Shredder != nil, Node: g.cfg.Node}
-	q := journal.ReceiptQuery{Tenant: g.ID().Tenant, Limit: purgePage}
+func (p *purger) signReceipt(ctx context.Context, request journal.Event, last journal.Snapshot) (journal.Receipt, error) {
+	r := kb.Receipt{Target: "tenants/" + p.ID().Tenant, Tenant: p.ID().Tenant, RequestedBy: request.Principal, RequestTime: request.Time.UTC(),
+		CompleteTime: p.cfg.Now(), Reason: kb.ErasedByRequest, KeyDestroyed: p.cfg.Shredder != nil, Node: p.cfg.Node}
+	q := journal.ReceiptQuery{Tenant: p.ID().Tenant, Limit: purgePage}
 	for {
-		page, err := g.cfg.Receipts.Receipts(ctx, q)
+		page, err := p.cfg.Receipts.Receipts(ctx, q)
 		if err != nil {
 			return journal.Receipt{}, err
 		}
@@ -33,27 +33,27 @@ func (g *tenantGrain) purgeReceipt(ctx context.Context, request journal.Event, l
 			break
 		}
 	}
-	o, err := g.cfg.Store.Owner(ctx, g.ID())
+	o, err := p.cfg.Store.Owner(ctx, p.ID())
 	if err != nil {
 		return journal.Receipt{}, err
 	}
 	r.Counts.Events += last.Seq - o.Erased
-	files, err := g.countFiles(ctx)
+	files, err := p.countFiles(ctx)
 	if err != nil {
 		return journal.Receipt{}, err
 	}
 	r.Counts.Blobs += files
-	id := kb.ReceiptID(g.ID().Tenant, "", "", last.Seq)
+	id := kb.ReceiptID(p.ID().Tenant, "", "", last.Seq)
 	r.Name = kb.ReceiptPrefix + id
-	body, err := kb.SealReceipt(g.cfg.ReceiptKey, r)
+	body, err := kb.SealReceipt(p.cfg.ReceiptKey, r)
 	return journal.Receipt{Name: id, Cluster: true, Time: r.CompleteTime, Body: body}, err
 }
 
 // countFiles counts the file rows, which are removed last.
-func (g *tenantGrain) countFiles(ctx context.Context) (n int64, err error) {
+func (p *purger) countFiles(ctx context.Context) (n int64, err error) {
 	q := journal.FileQuery{Limit: storeio.PageSize, SkipData: true}
 	for {
-		page, err := g.cfg.Files.ListFiles(ctx, g.ID().Tenant, q)
+		page, err := p.cfg.Files.ListFiles(ctx, p.ID().Tenant, q)
 		if err != nil || len(page) == 0 {
 			return n, err
 		}
@@ -63,9 +63,9 @@ func (g *tenantGrain) countFiles(ctx context.Context) (n int64, err error) {
 
 // findDeleteRequest returns the event that requested the tenant's deletion. Once the keys are destroyed
 // the event is unreadable, and the result is empty.
-func (g *tenantGrain) findDeleteRequest(ctx context.Context, head int64) (request journal.Event) {
+func (p *purger) findDeleteRequest(ctx context.Context, head int64) (request journal.Event) {
 	for end := head; end > 0; end -= grain.EventPage {
-		page, err := g.cfg.Store.Events(ctx, g.ID(), max(0, end-grain.EventPage), int(min(end, grain.EventPage)))
+		page, err := p.cfg.Store.Events(ctx, p.ID(), max(0, end-grain.EventPage), int(min(end, grain.EventPage)))
 		if err != nil || len(page) == 0 {
 			return request
 		}

@@ -51,11 +51,11 @@ func (g *tenantGrain) decideConfig(c grain.Call, h *nodev1.Header, r *granaryv1.
 }
 
 // checkConfig validates default settings, alone and merged with the built-in ones.
-func (g *tenantGrain) checkConfig(config settings.Config) error {
-	if err := kb.ConfigError(config.Violations(g.cfg.Models.Offers)); err != nil {
+func (b *base) checkConfig(config settings.Config) error {
+	if err := kb.ConfigError(config.Violations(b.cfg.Models.Offers)); err != nil {
 		return err
 	}
-	return kb.ConfigError(settings.Resolve(g.cfg.Models.BuiltInConfig(), config, settings.Config{}, settings.Config{}).Violations())
+	return kb.ConfigError(settings.Resolve(b.cfg.Models.BuiltInConfig(), config, settings.Config{}, settings.Config{}).Violations())
 }
 
 // configure commits new settings and publishes them before it replies.
@@ -92,19 +92,19 @@ func (g *tenantGrain) publish(s *nodev1.TenantSettings, then func()) {
 // publishSettings publishes the current settings.
 func (g *tenantGrain) publishSettings(then func()) { g.publish(g.settings(), then) }
 
-func (g *tenantGrain) settings() *nodev1.TenantSettings {
-	return &nodev1.TenantSettings{Version: g.tenant.ConfigVersion(), Revision: g.tenant.Revision(), DefaultConfig: wire.ConfigProto(g.tenant.Config()),
-		Limits: wire.LimitsProto(g.limits()), State: granaryv1.TenantState(g.tenant.State()), Webhooks: g.webhookFilters()}
+func (b *base) settings() *nodev1.TenantSettings {
+	return &nodev1.TenantSettings{Version: b.tenant.ConfigVersion(), Revision: b.tenant.Revision(), DefaultConfig: wire.ConfigProto(b.tenant.Config()),
+		Limits: wire.LimitsProto(b.limits()), State: granaryv1.TenantState(b.tenant.State()), Webhooks: b.webhookFilters()}
 }
 
-func (g *tenantGrain) tenantReply() *nodev1.TenantReply {
-	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: g.tenantProto()}}
+func (b *base) tenantReply() *nodev1.TenantReply {
+	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: b.tenantProto()}}
 }
 
 // tenantProto returns the users' view of the tenant.
-func (g *tenantGrain) tenantProto() *granaryv1.Tenant {
-	t := g.tenant
-	out := &granaryv1.Tenant{Name: "tenants/" + t.ID(), Tier: string(t.Tier()), Limits: wire.LimitsProto(g.limits()),
+func (b *base) tenantProto() *granaryv1.Tenant {
+	t := b.tenant
+	out := &granaryv1.Tenant{Name: "tenants/" + t.ID(), Tier: string(t.Tier()), Limits: wire.LimitsProto(b.limits()),
 		DefaultConfig: wire.ConfigProto(t.Config()), ConfigVersion: t.ConfigVersion(), Etag: t.Etag(),
 		State: granaryv1.TenantState(t.State()), DisplayName: t.Spec().DisplayName}
 	if o := t.Spec().Overrides; o != (settings.Limits{}) {
@@ -115,9 +115,9 @@ func (g *tenantGrain) tenantProto() *granaryv1.Tenant {
 
 // limits returns the effective limits. Large documents wait for the end of a rolling upgrade, because the
 // previous release cannot read them.
-func (g *tenantGrain) limits() settings.Limits {
-	l := g.tenant.Limits()
-	if !g.cfg.Upgraded() {
+func (b *base) limits() settings.Limits {
+	l := b.tenant.Limits()
+	if !b.cfg.Upgraded() {
 		l.FileBytes = min(l.FileBytes, settings.DefaultFileBytes)
 	}
 	return l

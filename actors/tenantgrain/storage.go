@@ -18,6 +18,7 @@ import (
 // storageLedger divides the tenant's storage quota among its knowledge bases. A request that does not fit
 // waits while unused grants are recalled from the others. It is rejected if nothing is left to recall.
 type storageLedger struct {
+	*base
 	grants  *tenant.Allotments
 	parked  []*storageRequest // wait for the recall in flight
 	next    []*storageRequest // arrived since, and wait for the next recall
@@ -28,7 +29,7 @@ type storageRequest struct {
 	call    grain.Call
 	q       *nodev1.LeaseStorage
 	recount bool               // a recount, which needs a recall of its own
-	then    func(*recalledMsg) // continuation of a file upload; gets nil if it missed the recall
+	then    func(*recalledMsg) // continues a file upload or a recount; gets nil if it missed the recall
 }
 
 // recalledMsg is the result of a recall.
@@ -43,7 +44,7 @@ const storagePrefix = "storage/"
 // ensureStorage returns the storage ledger, which it restores from the counters on first use.
 func (g *tenantGrain) ensureStorage() *storageLedger {
 	if g.storage == nil {
-		g.storage = &storageLedger{grants: tenant.NewAllotments()}
+		g.storage = &storageLedger{base: &g.base, grants: tenant.NewAllotments()}
 		for _, c := range g.counters {
 			if id, ok := strings.CutPrefix(c.Name, storagePrefix); ok {
 				g.storage.grants.Load(id, c.Epoch, c.Value)
@@ -56,31 +57,30 @@ func (g *tenantGrain) ensureStorage() *storageLedger {
 	return g.storage
 }
 
-func (g *tenantGrain) leaseStorage(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseStorage) {
+func (s *storageLedger) lease(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_LeaseStorage) {
 	q := op.LeaseStorage
-	s := g.ensureStorage()
-	if q.GetNeed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) {
+	if q.GetNeed() > 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) {
 		// The knowledge base registers again and retries, unless it is being deleted.
-		g.answer(c, errorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
+		s.answer(c, errorReply(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the knowledge base is not registered yet; try again").After(time.Second)))
 		return
 	}
 	_, holds := s.grants.Of(q.GetId())
-	stale := !holds && q.GetUsed() > 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) // delayed request of an erased knowledge base
+	stale := !holds && q.GetUsed() > 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) // delayed request of an erased knowledge base
 	if stale || !s.grants.ApplyReport(tenant.AllotmentRequest{Holder: q.GetId(), Version: q.GetVersion(), Held: q.GetHeld(), Used: q.GetUsed(), Wish: q.GetWish()}) {
 		had, _ := s.grants.Of(q.GetId())
-		g.answer(c, storageReply(had, nil))
+		s.answer(c, storageReply(had, nil))
 		return
 	}
-	g.decideStorage(c, q, nil)
+	s.decide(c, q, nil)
 }
 
-// decideStorage grants a request or starts a recall. If recalled is not nil, a recall has just ended, and
+// decide grants a request or starts a recall. If recalled is not nil, a recall has just ended, and
 // a request that still does not fit is rejected.
-func (g *tenantGrain) decideStorage(c grain.Call, q *nodev1.LeaseStorage, recalled *recalledMsg) {
-	s, limit := g.ensureStorage(), g.tenant.Limits().StorageBytes
+func (s *storageLedger) decide(c grain.Call, q *nodev1.LeaseStorage, recalled *recalledMsg) {
+	limit := s.tenant.Limits().StorageBytes
 	had, ok := s.grants.Of(q.GetId())
 	if !ok || had.Version != q.GetVersion() {
-		g.answer(c, storageReply(had, nil)) // superseded by a newer request
+		s.answer(c, storageReply(had, nil)) // superseded by a newer request
 		return
 	}
 	wish, block := q.GetWish(), tenant.StorageBlock(limit)
@@ -91,19 +91,19 @@ func (g *tenantGrain) decideStorage(c grain.Call, q *nodev1.LeaseStorage, recall
 		wish = 0 // storage is scarce: grant only what is needed
 	}
 	if q.GetNeed() <= 0 || s.grants.Grow(q.GetId(), q.GetNeed(), wish, limit, 4*block) {
-		g.commitStorage(c, q, nil)
+		s.commit(c, q, nil)
 		return
 	}
 	_, slack := s.grants.Slack(q.GetId())
 	missing := q.GetNeed() - had.Value - (limit - s.grants.Sum())
 	switch {
 	case recalled == nil && slack > 0 && missing <= slack:
-		g.recall(&storageRequest{call: c, q: q})
+		s.recall(&storageRequest{call: c, q: q})
 	case recalled != nil && missing <= recalled.maxUnrecalled():
-		g.commitStorage(c, q, recallFailedError())
+		s.commit(c, q, recallFailedError())
 	default:
 		used := s.grants.Sum() - had.Value + had.Used
-		g.commitStorage(c, q, kb.StorageLimitError(limit, used, q.GetNeed()-had.Value))
+		s.commit(c, q, kb.StorageLimitError(limit, used, q.GetNeed()-had.Value))
 	}
 }
 
@@ -115,18 +115,17 @@ func (m *recalledMsg) maxUnrecalled() int64 {
 	return n
 }
 
-// commitStorage commits a knowledge base's grant and replies. It commits even on a rejection,
+// commit commits a knowledge base's grant and replies. It commits even on a rejection,
 // because the knowledge base relies on its report being durable.
-func (g *tenantGrain) commitStorage(c grain.Call, q *nodev1.LeaseStorage, refusal *kb.Error) {
-	s := g.ensureStorage()
+func (s *storageLedger) commit(c grain.Call, q *nodev1.LeaseStorage, refusal *kb.Error) {
 	grant, _ := s.grants.Of(q.GetId())
 	reply, counter := storageReply(grant, refusal), storagePrefix+q.GetId()
-	if grant.Value == 0 && q.GetNeed() == 0 && !g.tenant.ListsUID(q.GetId(), q.GetUid()) {
+	if grant.Value == 0 && q.GetNeed() == 0 && !s.tenant.ListsUID(q.GetId(), q.GetUid()) {
 		s.grants.Drop(q.GetId())
-		g.commitCounters(c, reply, nil, counter)
+		s.commitCounters(c, reply, nil, counter)
 		return
 	}
-	g.commitCounters(c, reply, []journal.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
+	s.commitCounters(c, reply, []journal.Counter{{Name: counter, Epoch: grant.Version, Value: grant.Value}})
 }
 
 func storageReply(a tenant.Allotment, refusal *kb.Error) *nodev1.TenantReply {
@@ -138,8 +137,7 @@ func storageReply(a tenant.Allotment, refusal *kb.Error) *nodev1.TenantReply {
 }
 
 // recall asks the knowledge bases to return their unused grants.
-func (g *tenantGrain) recall(a *storageRequest) {
-	s := g.ensureStorage()
+func (s *storageLedger) recall(a *storageRequest) {
 	if len(s.parked)+len(s.next) >= grain.MaxWaiting {
 		a.call.Reply(nil, grain.BusyError())
 		return
@@ -163,7 +161,7 @@ func (g *tenantGrain) recall(a *storageRequest) {
 		ctx, cancel := context.WithTimeout(context.Background(), recallTimeout)
 		defer cancel()
 		var mu sync.Mutex
-		g.askAll(ctx, holders, func() *nodev1.KnowledgeBaseCall {
+		s.askAll(ctx, holders, func() *nodev1.KnowledgeBaseCall {
 			return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Storage{Storage: &nodev1.StorageCall{GiveBack: true}}}
 		}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
 			mu.Lock()
@@ -174,7 +172,7 @@ func (g *tenantGrain) recall(a *storageRequest) {
 			}
 			m.unreachable[id] = unused[id]
 		})
-		g.Tell(m)
+		s.Tell(m)
 	}()
 }
 
@@ -185,7 +183,7 @@ const (
 
 // askAll calls knowledge bases with bounded concurrency and waits for all replies. It calls got from
 // several goroutines.
-func (g *tenantGrain) askAll(ctx context.Context, ids []string, what func() *nodev1.KnowledgeBaseCall,
+func (b *base) askAll(ctx context.Context, ids []string, what func() *nodev1.KnowledgeBaseCall,
 	got func(id string, r *nodev1.KnowledgeBaseReply, err error),
 ) {
 	sem := make(chan struct{}, maxConcurrentAsks)
@@ -195,8 +193,8 @@ func (g *tenantGrain) askAll(ctx context.Context, ids []string, what func() *nod
 		all.Go(func() {
 			defer func() { <-sem }()
 			m := what()
-			m.Header = grain.InternalHeader(g.ID().Tenant)
-			r, err := g.cfg.Asker.Ask(ctx, grain.KindKB, g.ID().Tenant, id, m)
+			m.Header = grain.InternalHeader(b.ID().Tenant)
+			r, err := b.cfg.Asker.Ask(ctx, grain.KindKB, b.ID().Tenant, id, m)
 			reply, _ := r.(*nodev1.KnowledgeBaseReply)
 			got(id, reply, err)
 		})
@@ -204,12 +202,8 @@ func (g *tenantGrain) askAll(ctx context.Context, ids []string, what func() *nod
 	all.Wait()
 }
 
-// onRecalled takes back the returned grants and decides the waiting requests.
-func (g *tenantGrain) onRecalled(m *recalledMsg) {
-	s := g.storage
-	if s == nil || s != m.ledger || g.Err() != nil {
-		return
-	}
+// finishRecall takes back the returned grants and decides the waiting requests.
+func (s *storageLedger) finishRecall(m *recalledMsg) {
 	var returned []journal.Counter
 	for id, h := range m.held {
 		if _, exists := s.grants.Of(id); !exists {
@@ -222,7 +216,7 @@ func (g *tenantGrain) onRecalled(m *recalledMsg) {
 	}
 	if len(returned) > 0 {
 		// The returns are committed no later than the grants made from them.
-		if _, err := g.EnqueueCounters(returned); err != nil {
+		if _, err := s.EnqueueCounters(returned); err != nil {
 			return
 		}
 	}
@@ -232,11 +226,11 @@ func (g *tenantGrain) onRecalled(m *recalledMsg) {
 		switch {
 		case grain.ReplyIfExpired(a.call):
 		case a.recount:
-			g.AfterCommitted(grain.OrReply(a.call, func() { g.recount(a.call, m) }))
+			s.AfterCommitted(grain.OrReply(a.call, func() { a.then(m) }))
 		case a.then != nil:
 			a.then(m)
 		default:
-			g.decideStorage(a.call, a.q, m)
+			s.decide(a.call, a.q, m)
 		}
 	}
 	next := s.next
@@ -244,15 +238,13 @@ func (g *tenantGrain) onRecalled(m *recalledMsg) {
 	for _, a := range next {
 		switch {
 		case grain.ReplyIfExpired(a.call):
-		case a.recount:
-			g.recount(a.call, nil)
 		case a.then != nil:
 			a.then(nil)
 		default:
-			g.decideStorage(a.call, a.q, nil)
+			s.decide(a.call, a.q, nil)
 		}
 	}
-	g.Flush()
+	s.Flush()
 }
 
 // isRecalling reports whether a recall is in flight.
@@ -269,13 +261,14 @@ func (g *tenantGrain) abortRecall(err error) {
 	g.storage = nil
 }
 
-// checkStorage checks whether an upload can fit, before its knowledge base is known.
-func (g *tenantGrain) checkStorage(_ *nodev1.Header, op *nodev1.TenantCall_CheckStorage) *nodev1.TenantReply {
+// check checks whether an upload can fit, before its knowledge base is known.
+func (s *storageLedger) check(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_CheckStorage) {
 	bytes := op.CheckStorage.GetBytes()
-	s, limit := g.ensureStorage(), g.tenant.Limits().StorageBytes
+	limit := s.tenant.Limits().StorageBytes
 	_, slack := s.grants.Slack("")
 	if used := s.grants.Sum() - slack; bytes > limit-used {
-		return errorReply(kb.StorageLimitError(limit, used, bytes))
+		s.answer(c, errorReply(kb.StorageLimitError(limit, used, bytes)))
+		return
 	}
-	return doneReply()
+	s.answer(c, doneReply())
 }

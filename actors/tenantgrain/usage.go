@@ -32,8 +32,8 @@ const (
 // getUsage reports the usage of all quotas. It queries the knowledge bases for current figures, and
 // itemizes only those that the caller may view.
 func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantCall_GetUsage) {
-	limits, rates := g.tenant.Limits(), g.rateQuotas()
-	permits := g.permitQuota()
+	limits, rates := g.tenant.Limits(), g.ensureRates().quotas()
+	permits := g.ensurePermits().quota()
 	entries := g.viewable(h)
 	known := make(map[string]tenant.Allotment)
 	sum := g.ensureStorage().grants.Sum()
@@ -67,9 +67,9 @@ func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantC
 	}()
 }
 
-func (g *tenantGrain) viewable(h *nodev1.Header) []tenant.KBEntry {
+func (b *base) viewable(h *nodev1.Header) []tenant.KBEntry {
 	grants := wire.GrantsOf(h)
-	out, _ := g.tenant.ListWhere("", maxUsageEntries, func(e tenant.KBEntry) bool {
+	out, _ := b.tenant.ListWhere("", maxUsageEntries, func(e tenant.KBEntry) bool {
 		return h.GetInternal() || tenant.AllowsKB(grants, tenant.RoleViewer, kb.WorkspaceOr(e.Workspace), e.ID)
 	})
 	return out
@@ -77,7 +77,7 @@ func (g *tenantGrain) viewable(h *nodev1.Header) []tenant.KBEntry {
 
 // fetchUsage queries the usage of knowledge bases; the entry of an unreachable one is nil. It blocks, so
 // it must not run on the mailbox.
-func (g *tenantGrain) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
+func (b *base) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry, recount bool, timeout time.Duration) map[string]*nodev1.Use {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ids, out := make([]string, len(entries)), make(map[string]*nodev1.Use, len(entries))
@@ -85,7 +85,7 @@ func (g *tenantGrain) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry
 		ids[i], out[e.ID] = e.ID, nil
 	}
 	var mu sync.Mutex
-	g.askAll(ctx, ids, func() *nodev1.KnowledgeBaseCall {
+	b.askAll(ctx, ids, func() *nodev1.KnowledgeBaseCall {
 		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: recount, Caller: caller}}}
 	}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
 		mu.Lock()
@@ -105,7 +105,7 @@ func (g *tenantGrain) recountUsage(c grain.Call, _ *nodev1.Header, _ *nodev1.Ten
 // the granted bytes must equal the stored bytes.
 func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 	if recalled == nil {
-		g.recall(&storageRequest{call: c, recount: true})
+		g.ensureStorage().recall(&storageRequest{call: c, recount: true, then: func(m *recalledMsg) { g.recount(c, m) }})
 		return
 	}
 	s := g.ensureStorage()
@@ -150,21 +150,21 @@ func (g *tenantGrain) recount(c grain.Call, recalled *recalledMsg) {
 
 // recountFiles adds the stored bytes of files. A file that is being deleted counts until its deletion is
 // committed.
-func (g *tenantGrain) recountFiles(total *granaryv1.Recount, leaving []tenant.DeletingFile) error {
+func (b *base) recountFiles(total *granaryv1.Recount, leaving []tenant.DeletingFile) error {
 	ctx, cancel := context.WithTimeout(context.Background(), grain.RecountTimeout)
 	defer cancel()
 	for _, f := range leaving {
 		total.Recount += f.Size
 	}
 	for q := (journal.FileQuery{Limit: storeio.PageSize}); ; {
-		page, err := g.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
-			return g.cfg.Files.ListFiles(ctx, g.ID().Tenant, q)
+		page, err := b.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
+			return b.cfg.Files.ListFiles(ctx, b.ID().Tenant, q)
 		})
 		if err != nil || len(page) == 0 {
 			return err
 		}
 		for _, f := range page {
-			r, info, err := g.cfg.Blobs.OpenBlob(ctx, g.ID().Tenant, f.Blob)
+			r, info, err := b.cfg.Blobs.OpenBlob(ctx, b.ID().Tenant, f.Blob)
 			if errors.Is(err, journal.ErrNotFound) {
 				continue // deleted meanwhile
 			}

@@ -85,13 +85,13 @@ func (g *tenantGrain) listWebhooks(_ *nodev1.Header, _ *nodev1.TenantCall_ListWe
 var webhookFields = []string{"url", "display_name", "event_types", "knowledge_bases", "disabled"}
 
 // editWebhook copies one field of a request into w.
-func (g *tenantGrain) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path string) error {
+func (b *base) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, path string) error {
 	switch path {
 	case "url":
-		if g.cfg.Webhooks.Sender == nil {
+		if b.cfg.Webhooks.Sender == nil {
 			return kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "webhooks are not available on this server")
 		}
-		if err := g.cfg.Webhooks.Sender.Check(from.GetUrl()); err != nil {
+		if err := b.cfg.Webhooks.Sender.Check(from.GetUrl()); err != nil {
 			return invalidURLError(err)
 		}
 		w.URL = from.GetUrl()
@@ -109,7 +109,7 @@ func (g *tenantGrain) editWebhook(w *tenant.Webhook, from *granaryv1.Webhook, pa
 		if from.GetDisabled() {
 			why = cmp.Or(w.Disabled, tenant.WebhookRequested)
 		}
-		w.Disable(why, g.cfg.Now())
+		w.Disable(why, b.cfg.Now())
 	default:
 		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
 	}
@@ -147,9 +147,9 @@ func (g *tenantGrain) webhookProto(w tenant.Webhook) *granaryv1.Webhook {
 
 // webhookFilters returns the filters of the enabled webhooks, so that knowledge bases report only wanted
 // events.
-func (g *tenantGrain) webhookFilters() []*nodev1.WebhookWish {
+func (b *base) webhookFilters() []*nodev1.WebhookWish {
 	var all []*nodev1.WebhookWish
-	for _, w := range g.tenant.Webhooks() {
+	for _, w := range b.tenant.Webhooks() {
 		if w.Disabled == "" {
 			all = append(all, &nodev1.WebhookWish{EventTypes: w.EventTypes, KnowledgeBases: w.KnowledgeBases})
 		}
