@@ -95,9 +95,6 @@ func NewTable(cfg TableConfig, members []string) (*Table, error) {
 // Partition gives the partition of an identity's hash.
 func (t *Table) Partition(hash uint64) int { return int(hash % uint64(len(t.owners))) }
 
-// OwnerIndex gives the index in [Table.Members] of the owner of a hash.
-func (t *Table) OwnerIndex(hash uint64) int { return int(t.owners[hash%uint64(len(t.owners))]) }
-
 // Owner gives the name of the member that owns partition p, which must be one
 // that [Table.Partition] gives.
 func (t *Table) Owner(p int) string { return t.members[t.owners[p]] }

@@ -115,12 +115,3 @@ func (n *Node) startCheckpoints() {
 	n.beside("checkpoints", func(ctx context.Context) { n.trail.Run(ctx, n.cfg.Audit.CheckpointEvery) })
 	n.beside("audit compaction", func(ctx context.Context) { n.trail.RunCompaction(ctx, n.cfg.Audit.CheckpointEvery) })
 }
-
-// AuditStats are the counters of the node's log of accesses.
-func (n *Node) AuditStats() audit.Stats { return n.audit.Stats() }
-
-// BrokenChains counts grains that were not loaded because their journals were changed.
-func (n *Node) BrokenChains() int64 { return n.grains.BrokenChains() }
-
-// TrailStats are the counters of checkpoints.
-func (n *Node) TrailStats() trail.Stats { return n.trail.Stats() }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -166,7 +167,7 @@ func (c *Completed) checkClusterSecrets() error {
 		}
 		c.gossip = keys
 	}
-	if loopback(k.Actors) && loopback(k.Gossip) {
+	if transport.IsLoopback(k.Actors) && transport.IsLoopback(k.Gossip) {
 		return nil
 	}
 	if files == 0 || len(c.gossip) == 0 {

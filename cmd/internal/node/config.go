@@ -18,6 +18,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
@@ -334,7 +335,7 @@ func (c *Completed) checkBasics() error {
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		errs = append(errs, configErrorf("listen: %w", err))
-	} else if !loopback(c.Listen) && !c.encrypted() {
+	} else if !transport.IsLoopback(c.Listen) && !c.encrypted() {
 		errs = append(errs, configErrorf("listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream if a "+
 			"proxy terminates TLS", c.Listen))
 	}
@@ -374,19 +375,6 @@ func validPublicURL(s string) bool {
 // gives everybody the same token and is for this machine only.
 func (c *Completed) encrypted() bool {
 	return !c.Dev && (c.TLS.Upstream || c.TLS.CertFile != "")
-}
-
-// loopback reports whether an address can only be reached from this machine.
-func loopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return false
-	}
-	if host == "localhost" {
-		return true
-	}
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.Unmap().IsLoopback()
 }
 
 const maxSource = 64 << 20 // as uploads

@@ -162,6 +162,3 @@ func syncDir(path string) error {
 	}
 	return errors.Join(dir.Sync(), dir.Close())
 }
-
-// EncryptionStats counts how encryption failed since the start.
-func (n *Node) EncryptionStats() sealed.Stats { return n.sealed.Stats() }

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/cluster/transport"
 )
 
 // ErrInterrupted as the cause of a context's end says that somebody pressed ^C and waits.
@@ -24,7 +25,7 @@ func (c *Completed) stopWait() time.Duration {
 	switch {
 	case c.StopWait != nil:
 		return *c.StopWait
-	case loopback(c.Listen):
+	case transport.IsLoopback(c.Listen):
 		return 0
 	}
 	return defaultStopWait

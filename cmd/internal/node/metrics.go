@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/journal"
@@ -49,7 +50,7 @@ func (c *Completed) checkMetrics() error {
 	if _, _, err := net.SplitHostPort(m.Listen); err != nil {
 		return configErrorf("metrics.listen: %w", err)
 	}
-	if !loopback(m.Listen) && !c.encrypted() {
+	if !transport.IsLoopback(m.Listen) && !c.encrypted() {
 		return configErrorf("metrics.listen: the non-loopback address %q requires TLS; set tls.cert_file and tls.key_file, or tls.upstream "+
 			"if a proxy terminates TLS", m.Listen)
 	}

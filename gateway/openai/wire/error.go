@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"connectrpc.com/connect/v2"
-
 	"granary.dev/granary/gateway/inprocess"
 )
 
@@ -109,9 +107,4 @@ func text(s string) *string {
 		return nil
 	}
 	return &s
-}
-
-// IsNotFound tells whether the API said that there is no such thing.
-func IsNotFound(err error) bool {
-	return err != nil && connect.CodeOf(err) == connect.CodeNotFound
 }
