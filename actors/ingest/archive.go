@@ -112,7 +112,7 @@ func (e *expansion) store(ctx context.Context, m unpack.Member) error {
 		return err
 	}
 	e.paths[m.Path], e.bytes = true, e.bytes+blob.Size
-	e.batch = append(e.batch, kb.Member{Path: m.Path, ID: sources.ID(j.Doc.ID + "/" + m.Path),
+	e.batch = append(e.batch, kb.Member{Path: m.Path, Name: m.Name, ID: sources.ID(j.Doc.ID + "/" + m.Path),
 		Source: kb.Source{Blob: blob.ID, Size: blob.Size, SHA256: blob.SHA256}})
 	if len(e.batch) < batchMembers && e.bytes < batchBytes {
 		return nil

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -53,6 +54,7 @@ func (ds *Documents) countMember(d *Document, by int32) {
 // Member is a stored file of an archive.
 type Member struct {
 	Path   string
+	Name   string // the display name, if it is not the path
 	ID     string // the id of a new document, if it is free
 	Source Source
 }
@@ -74,7 +76,7 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 			return nil, UpgradeUnfinished()
 		}
 		if d := k.Documents.fromOrigin(r.Origin); d == nil {
-			r.Name, r.Metadata, r.Types = m.Path, archive.Metadata, archive.Types
+			r.Name, r.Metadata, r.Types = cmp.Or(m.Name, m.Path), archive.Metadata, archive.Types
 		} else if !replaced && d.Source.SHA256 == m.Source.SHA256 { // reprocessed or imported: the member keeps its settings
 			r.Access, r.ExpireAt, r.Date, r.Chunking = nil, time.Time{}, time.Time{}, d.Chunking
 		}

@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/mail"
+	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
 // detect tells what the source is. The content decides between the binary
@@ -25,7 +26,7 @@ func detect(j *core.Job) (core.Kind, error) {
 	j.Head = head
 
 	switch {
-	case j.Depth == 0 && pipeline.ArchiveType(head) != "" && pipeline.ArchiveType(head) != pipeline.TypeZIP:
+	case j.ReadsArchives() && pipeline.ArchiveType(head) != "" && pipeline.ArchiveType(head) != pipeline.TypeZIP:
 		return core.KindArchive, nil
 	case pipeline.ArchiveType(head) == "" && isPDF(j): // an archive may begin with an uncompressed PDF
 		return core.KindPDF, nil
@@ -85,6 +86,8 @@ func sniffText(text string) core.Kind {
 		return core.KindHTML
 	case strings.HasPrefix(text, "<?xml"):
 		return core.KindXML
+	case textdoc.LooksLikeCards(text):
+		return core.KindCards
 	case looksLikeJSON(text):
 		return core.KindJSON
 	}

@@ -23,6 +23,7 @@ func formats(engine *pdf.Engine) []core.Format {
 		{Extensions: ".go", MediaTypes: []string{core.TypeCode, "application/javascript", "text/javascript", "text/css", "application/sql"}, ReadText: textdoc.ParseCode}, // and other languages
 		{Extensions: ".ipynb", MediaTypes: []string{core.TypeNotebook}, ReadText: textdoc.ParseNotebook, Verbose: true},
 		{Extensions: ".vtt .srt", MediaTypes: []string{core.TypeVTT, core.TypeSRT}, ReadText: textdoc.ParseSubtitles},
+		{Extensions: ".ics .ical .vcs .vcf .vcard", MediaTypes: []string{core.TypeCalendar, core.TypeVCard, "text/x-vcard", "text/x-vcalendar", "application/ics"}, Read: textdoc.ParseCards},
 		{Extensions: ".org .rst .adoc .asciidoc .tex .latex", MediaTypes: []string{core.TypeOrg, core.TypeRST, core.TypeAsciiDoc, core.TypeTeX, "application/x-tex"}, ReadText: textdoc.ParseMarkup},
 		{Extensions: ".eml .emlx .mbox .mht .mhtml", MediaTypes: []string{core.TypeMail, core.TypeMbox, core.TypeMHTML, "application/x-mimearchive"}, Read: mail.Parse},
 		{Extensions: ".pdf", MediaTypes: []string{core.TypePDF, "application/x-pdf"}, Read: engine.Parse, Binary: true},
@@ -37,7 +38,7 @@ func formats(engine *pdf.Engine) []core.Format {
 		{Extensions: ".xls", MediaTypes: []string{core.TypeXLS}, Read: office.ParseXLS, Binary: true},
 		{Extensions: ".ppt .pps", MediaTypes: []string{core.TypePPT}, Read: office.ParsePPT, Binary: true},
 		{Extensions: ".msg", MediaTypes: []string{core.TypeMSG}, Read: mail.ParseMSG, Binary: true},
-		{Extensions: string(core.KindArchive), Read: describeArchive, Binary: true},
+		{Extensions: string(core.KindArchive), Read: parseArchive, Binary: true},
 		{Extensions: string(core.KindPicture), Read: pdf.ParsePicture, Binary: true},
 	}
 }

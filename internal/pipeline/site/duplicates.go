@@ -96,7 +96,7 @@ func (p htmlPage) covers(duplicate htmlPage) bool {
 		}
 		missing += len(text)
 	}
-	return missing <= min(all/5, label)
+	return missing <= min(all/3, label)
 }
 
 // trackingParameter matches query parameters that identify the visitor and not the page.

@@ -22,6 +22,8 @@ func TestDuplicatesOfAPageAreSkipped_K2(t *testing.T) {
 			"/a/": page("", hours), "/a/index.html": page("", hours), "/b": page("", "Fees"), "/b/": page("", "Staff")}, "/a/ /b /b/"},
 		"canonical link": {map[string]string{"/sitemap.xml": urlset("HOST/p", "HOST/hours"),
 			"/p": page("hours", hours+"<a>Back</a>"), "/hours": page("hours", "<nav>Home</nav>"+hours)}, "/hours"},
+		"print view of a short page": {map[string]string{"/sitemap.xml": urlset("HOST/print/a", "HOST/a"),
+			"/print/a": page("/a", "<p>Print view<p>The depot opens at seven."), "/a": page("/a", "<p>The depot opens at seven.")}, "/a"},
 		"wrong canonical link": {map[string]string{"/sitemap.xml": urlset("HOST/", "HOST/a", "HOST/b"),
 			"/": page("/", hours), "/a": page("/", hours+"<p>Fee: 5</p>"), "/b": page("/", "Staff")}, "/ /a /b"},
 		"canonical links in a cycle":    {map[string]string{"/sitemap.xml": urlset("HOST/a", "HOST/b"), "/a": page("b", hours), "/b": page("a", hours)}, "/a"},

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
-	"path"
 	"regexp"
 )
 
@@ -14,18 +14,18 @@ const maxSlackBytes = 16 << 20
 
 var (
 	slackDay     = regexp.MustCompile(`(^|/)\d{4}-\d\d-\d\d\.json$`)
-	slackMention = regexp.MustCompile(`<@[UW][A-Z0-9]+>`)
+	slackMention = regexp.MustCompile(`\\u003[cC]@([UW][A-Z0-9]+)\\u003[eE]|"user_id":"([UW][A-Z0-9]+)"`) // in the output of json.Marshal
 )
 
-// slackUsers maps the user ids of a Slack export to names, and the path of its users.json to "". The
-// export has a file for each channel and day, whose messages refer to people by id.
-type slackUsers map[string]string
+// SlackUsersFile is the name of the user directory of a Slack export.
+const SlackUsersFile = "users.json"
 
-// learn reads the member if it is the user directory of a Slack export.
-func (s slackUsers) learn(m Member) {
-	if path.Base(m.Path) != "users.json" || len(s) > 0 {
-		return
-	}
+// SlackUsers maps the user ids of a Slack export to names. The export has a file for each channel and
+// day, whose messages refer to people by id.
+type SlackUsers map[string]string
+
+// ReadSlackUsers reads a user directory. It returns nil for any other file.
+func ReadSlackUsers(r io.Reader) (s SlackUsers) {
 	var users []struct {
 		ID      string `json:"id"`
 		Team    string `json:"team_id"`
@@ -34,58 +34,60 @@ func (s slackUsers) learn(m Member) {
 			RealName string `json:"real_name"`
 		} `json:"profile"`
 	}
-	if json.NewDecoder(io.LimitReader(m.Body, maxSlackBytes)).Decode(&users) != nil {
-		return // an ordinary file
+	if json.NewDecoder(io.LimitReader(r, maxSlackBytes)).Decode(&users) != nil {
+		return nil
 	}
 	for _, u := range users {
 		if name := []rune(cmp.Or(u.Profile.RealName, u.Name)); u.ID != "" && u.Team != "" {
-			s[u.ID], s[m.Path] = string(name[:min(len(name), 80)]), ""
+			if s == nil {
+				s = SlackUsers{}
+			}
+			s[u.ID] = string(name[:min(len(name), 80)])
 		}
 	}
+	return s
 }
 
-// isDirectory reports whether a path is the user directory, which holds contact details and no messages.
-func (s slackUsers) isDirectory(member string) bool {
-	_, ok := s[member]
-	return ok && path.Base(member) == "users.json"
-}
+// IsSlackDay reports whether a path with slashes is named like the file of a day's messages.
+func IsSlackDay(path string) bool { return slackDay.MatchString(path) }
 
-// addNames returns a day's messages with the names of their authors and of the people they mention, in the
-// fields that Slack uses for them. Other members are returned unchanged.
-func (s slackUsers) addNames(m Member) (Member, error) {
-	if len(s) == 0 || !slackDay.MatchString(m.Path) {
-		return m, nil
-	}
-	data, err := io.ReadAll(io.LimitReader(m.Body, maxSlackBytes))
+// AddNames returns a day's messages with the names of their authors and of the people they mention, in the
+// fields that Slack uses for them. Other content is returned unchanged.
+func (s SlackUsers) AddNames(day io.Reader) (io.Reader, error) {
+	data, err := io.ReadAll(io.LimitReader(day, maxSlackBytes))
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	m.Body = io.MultiReader(bytes.NewReader(data), m.Body)
 	var messages []map[string]json.RawMessage
 	if len(data) == maxSlackBytes || json.Unmarshal(data, &messages) != nil {
-		return m, nil
+		return io.MultiReader(bytes.NewReader(data), day), nil
 	}
 	for _, message := range messages {
-		s.nameMessage(message)
+		s.nameAuthor(message)
 	}
-	if data, err = json.Marshal(messages); err == nil {
-		m.Body = bytes.NewReader(data)
-	}
-	return m, err
+	data, err = json.Marshal(messages)
+	return bytes.NewReader(s.nameMentions(data)), err
 }
 
-func (s slackUsers) nameMessage(message map[string]json.RawMessage) {
-	var user, text string
+func (s SlackUsers) nameAuthor(message map[string]json.RawMessage) {
+	var user string
 	if json.Unmarshal(message["user"], &user) == nil && s[user] != "" && message["user_profile"] == nil {
 		message["user_profile"], _ = json.Marshal(map[string]string{"real_name": s[user]}) // strings always encode
 	}
-	if json.Unmarshal(message["text"], &text) != nil {
-		return
-	}
-	message["text"], _ = json.Marshal(slackMention.ReplaceAllStringFunc(text, func(mention string) string {
-		if name := s[mention[2:len(mention)-1]]; name != "" {
-			return mention[:len(mention)-1] + "|" + name + ">"
+}
+
+// nameMentions adds names to the mentions in all texts, blocks and attachments of encoded messages.
+func (s SlackUsers) nameMentions(data []byte) []byte {
+	return slackMention.ReplaceAllFunc(data, func(mention []byte) []byte {
+		ids := slackMention.FindSubmatch(mention)
+		name := s[string(ids[1])+string(ids[2])]
+		quoted, _ := json.Marshal(name) // strings always encode
+		switch {
+		case name == "":
+			return mention
+		case len(ids[1]) > 0:
+			return fmt.Appendf(nil, `\u003c@%s|%s\u003e`, ids[1], quoted[1:len(quoted)-1])
 		}
-		return mention
-	}))
+		return fmt.Appendf(nil, `%s,"user_name":%s`, mention, quoted)
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
@@ -54,22 +55,29 @@ type Source struct {
 
 // Member is a file of an archive. Body is valid until the visit returns.
 type Member struct {
-	Path string // such as "part-1.zip/notes/plan.md"
+	Path string // identifies it, such as "part-1.zip/notes/plan.md"
+	Name string // the path for people; it differs if the archive uses a national code page
 	Body io.Reader
 }
 
 // Archive is an archive that is known to be within its limits.
 type Archive struct {
 	source   Source
-	slack    slackUsers
 	warnings []string
+
+	slackUsers     SlackUsers
+	slackDirectory string // the path of the users, which has contact details and no messages
 }
 
 // Open checks an archive against its limits. Faults of the archive are [*pipeline.Error].
 func Open(ctx context.Context, s Source) (*Archive, error) {
-	a := &Archive{source: s, slack: slackUsers{}}
+	a := &Archive{source: s}
 	w := newWalker(ctx, s, func(m Member) error {
-		a.slack.learn(m)
+		if a.slackUsers == nil && path.Base(m.Path) == SlackUsersFile {
+			if a.slackUsers = ReadSlackUsers(m.Body); a.slackUsers != nil {
+				a.slackDirectory = m.Path
+			}
+		}
 		return nil
 	})
 	if err := w.walk(); err != nil {
@@ -87,15 +95,16 @@ func (a *Archive) Warnings() []string { return a.warnings }
 
 // Each visits the members in the archive's order, and stops at the first error.
 func (a *Archive) Each(ctx context.Context, visit func(Member) error) error {
-	return newWalker(ctx, a.source, func(m Member) error {
-		if a.slack.isDirectory(m.Path) {
+	return newWalker(ctx, a.source, func(m Member) (err error) {
+		if m.Path == a.slackDirectory {
 			return nil
 		}
-		named, err := a.slack.addNames(m)
-		if err != nil {
-			return err
+		if a.slackUsers != nil && IsSlackDay(m.Path) {
+			if m.Body, err = a.slackUsers.AddNames(m.Body); err != nil {
+				return err
+			}
 		}
-		return visit(named)
+		return visit(m)
 	}).walk()
 }
 

@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"strings"
 	"testing"
@@ -15,6 +17,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/klauspost/compress/zstd"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/korean"
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/traditionalchinese"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/unpack"
@@ -92,7 +100,7 @@ func list(t testing.TB, name, data string) (string, int, error) {
 		}
 		body, err := io.ReadAll(m.Body)
 		members++
-		fmt.Fprintf(&out, "%s=%s\n", m.Path, body)
+		fmt.Fprintf(&out, "%s=%s\n", m.Name, body)
 		return err
 	})
 	return strings.TrimSpace(out.String() + strings.Join(a.Warnings(), "\n")), members, err
@@ -114,11 +122,44 @@ func TestEachFileOfAnArchiveIsAMember_K4(t *testing.T) {
 		{"slack.zip", zipOf("mill/2024-03-01.json", `[{"user":"U1","text":"ask <@U2>"}]`,
 			"users.json", `[{"id":"U1","team_id":"T","name":"miller"},{"id":"U2","team_id":"T","profile":{"real_name":"Night Shift"}}]`),
 			`mill/2024-03-01.json=[{"text":"ask \u003c@U2|Night Shift\u003e","user":"U1","user_profile":{"real_name":"miller"}}]`},
+		{"bot.zip", zipOf("users.json", `[{"id":"U1","team_id":"T","name":"miller"}]`, "a/2024-03-01.json", `[{"blocks":[{"text":"<@U1>"}, {"user_id": "U1"}]}]`),
+			`a/2024-03-01.json=[{"blocks":[{"text":"\u003c@U1|miller\u003e"},{"user_id":"U1","user_name":"miller"}]}]`},
 		{"other.zip", zipOf("users.json", `[{"id":"7","name":"miller"}]`), `users.json=[{"id":"7","name":"miller"}]`},
 	} {
 		if got, _, err := list(t, c.name, c.data); err != nil || got != c.want {
 			t.Errorf("%s: %v\n%s\nwant\n%s", c.name, err, got, c.want)
 		}
+	}
+}
+
+func TestZIPNamesAreReadInTheirCodePage_K4(t *testing.T) {
+	for name, codePage := range map[string]encoding.Encoding{
+		"製粉/価格表.txt": japanese.ShiftJIS, "会议记录.txt": simplifiedchinese.GBK, "會議記錄.txt": traditionalchinese.Big5, "회의록.txt": korean.EUCKR,
+		"Договор.txt": charmap.CodePage866, "Zażółć/Umowa sprzedaży.txt": charmap.CodePage852, "Übersicht Größen.txt": charmap.CodePage437,
+		"Relatório de produção.txt": charmap.CodePage850, "Résumé.txt": charmap.CodePage437,
+	} {
+		raw, _ := codePage.NewEncoder().String(name)
+		if got, _, err := list(t, "a.zip", zipOf(raw, "A")); err != nil || got != name+"=A" {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
+
+// A member's path is its identity. If it changed, reprocessing would replace the member and lose its access rule.
+func TestADecodedNameLeavesThePathOfAMember_M1(t *testing.T) {
+	const raw, name = "\x91\x92.txt", "Τιμές.txt"
+	var b strings.Builder
+	w := zip.NewWriter(&b)
+	extra := binary.LittleEndian.AppendUint32([]byte{0x75, 0x70, byte(5 + len(name)), 0, 1}, crc32.ChecksumIEEE([]byte(raw)))
+	w.CreateHeader(&zip.FileHeader{Name: raw, Extra: append(extra, name...)})
+	w.Close()
+	a, err := unpack.Open(t.Context(), unpack.Source{Data: strings.NewReader(b.String()), Size: int64(b.Len()), Limits: limits})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got unpack.Member
+	if err := a.Each(t.Context(), func(m unpack.Member) error { got = m; return nil }); err != nil || got.Path != "æÆ.txt" || got.Name != name {
+		t.Errorf("path %q, name %q, %v", got.Path, got.Name, err)
 	}
 }
 

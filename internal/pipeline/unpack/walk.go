@@ -15,10 +15,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/text/encoding/charmap"
 
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/internal/pipeline"
@@ -53,7 +51,8 @@ func newWalker(ctx context.Context, s Source, visit func(Member) error) *walker 
 
 // level is an archive that is being read.
 type level struct {
-	prefix string // of its members' paths
+	prefix string // of its members' names
+	keys   string // the prefix of their paths
 	name   string
 	depth  int
 	data   *io.SectionReader
@@ -110,7 +109,7 @@ func (w *walker) compressed(l level, stream io.Reader) error {
 		name = strings.TrimSuffix(name, path.Ext(name))
 	}
 	return w.spool(r, func(data *io.SectionReader) error {
-		return w.entry(l, cmp.Or(strings.Trim(name, "."), "content"), data.Size(), func() (io.ReadCloser, error) { return io.NopCloser(data), nil })
+		return w.entry(l, plainName(cmp.Or(strings.Trim(name, "."), "content")), data.Size(), func() (io.ReadCloser, error) { return io.NopCloser(data), nil })
 	})
 }
 
@@ -128,7 +127,7 @@ func (w *walker) tar(l level, stream io.Reader) error {
 		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeGNUSparse:
 			err = w.skip("not a regular file", l.prefix+cleanPath(h.Name))
 		default:
-			err = w.entry(l, h.Name, h.Size, func() (io.ReadCloser, error) { return io.NopCloser(r), nil })
+			err = w.entry(l, plainName(h.Name), h.Size, func() (io.ReadCloser, error) { return io.NopCloser(r), nil })
 		}
 		if err != nil {
 			return err
@@ -146,11 +145,10 @@ func (w *walker) zip(l level) error {
 		return damaged(l.prefix, err)
 	}
 	directory.lifted = true
+	codePage := codePageOf(r.File)
 	for _, f := range r.File {
-		name := f.Name
-		if !utf8.ValidString(name) {
-			name, _ = charmap.CodePage437.NewDecoder().String(name) // the format's default; it accepts every byte
-		}
+		entry := zipName(f, codePage)
+		name := entry.text
 		switch {
 		case f.Mode().IsDir(), strings.HasSuffix(name, `\`):
 			continue
@@ -161,7 +159,7 @@ func (w *walker) zip(l level) error {
 		case f.Method != zip.Store && f.Method != zip.Deflate:
 			err = w.skip("not compressed with Deflate", l.prefix+cleanPath(name))
 		default: // the ZIP reader fails if an entry is longer than it declares
-			err = w.entry(l, name, int64(min(f.UncompressedSize64, 1<<60)), f.Open)
+			err = w.entry(l, entry, int64(min(f.UncompressedSize64, 1<<60)), f.Open)
 		}
 		if err != nil {
 			return err
@@ -194,26 +192,26 @@ func (w *walker) countFile() error {
 }
 
 // entry handles a regular file: it skips it, expands it or visits it.
-func (w *walker) entry(l level, name string, size int64, open func() (io.ReadCloser, error)) error {
-	name = cleanPath(name)
+func (w *walker) entry(l level, entry entryName, size int64, open func() (io.ReadCloser, error)) error {
+	name, key := cleanPath(entry.text), l.keys+cleanPath(entry.key)
 	full, nested, limits := l.prefix+name, isArchiveName(name), w.source.Limits
 	switch {
 	case slices.ContainsFunc(strings.Split(name, "/"), isHidden):
 		return w.skip("", full)
-	case len(full) > maxPathBytes:
+	case max(len(full), len(key)) > maxPathBytes:
 		return w.skip("path too long", full)
 	case !nested && sources.Unsupported(name):
 		return w.skip("image or unsupported type", full)
 	case !nested && size > limits.MemberBytes:
 		return w.skip(fmt.Sprintf("larger than %d MiB", limits.MemberBytes>>20), full)
-	case w.seen[full]:
+	case w.seen[key]:
 		return w.skip("same path as an earlier file", full)
 	case nested && l.depth >= limits.Depth:
 		return failf("TOO_DEEP", "archives are nested more than %d levels deep at %.200q; extract the inner ones and add them separately", limits.Depth, full)
 	case size > w.maxBytes-w.declared:
 		return w.tooManyBytes()
 	}
-	w.seen[full], w.declared = true, w.declared+size
+	w.seen[key], w.declared = true, w.declared+size
 	if err := w.countFile(); err != nil {
 		return err
 	}
@@ -225,11 +223,11 @@ func (w *walker) entry(l level, name string, size int64, open func() (io.ReadClo
 	body := &meter{w: w, r: r, path: full, count: new(int64)}
 	if nested {
 		return w.spool(body, func(data *io.SectionReader) error {
-			return w.archive(level{prefix: full + "/", name: name, depth: l.depth + 1, data: data})
+			return w.archive(level{prefix: full + "/", keys: key + "/", name: name, depth: l.depth + 1, data: data})
 		})
 	}
 	w.members++
-	return w.visit(Member{Path: full, Body: body})
+	return w.visit(Member{Path: key, Name: full, Body: body})
 }
 
 // spool copies a stream into a temporary file for the duration of use.

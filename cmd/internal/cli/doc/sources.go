@@ -18,6 +18,7 @@ import (
 
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/internal/pipeline/unpack"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -31,6 +32,8 @@ type source struct {
 	data []byte // standard input, read before
 	err  error  // why it cannot be added
 
+	slackUsers unpack.SlackUsers // for a file of messages in an extracted Slack export
+
 	named bool   // the name was chosen, not taken from a path
 	hash  string // of the bytes, where they may be known
 }
@@ -42,6 +45,7 @@ type sourceSet struct {
 	hidden      int          // files of folders left out because they are hidden or system files
 	unsupported int          // files of folders left out for their extension, links and devices
 	seen        map[string]bool
+	slack       slackExports
 	origin      string // said to be the origin of what is added, instead of its path
 	emptied     bool   // a folder that is not there counts as an empty one
 }
@@ -50,7 +54,7 @@ type sourceSet struct {
 // An argument that cannot be read becomes a source with an error, so that it
 // does not stop the others.
 func (set *sourceSet) expand(args []string, stdin func() ([]byte, error), recursive bool) {
-	set.seen = map[string]bool{}
+	set.seen, set.slack = map[string]bool{}, slackExports{}
 	for _, arg := range args {
 		switch {
 		case arg == "-":
@@ -185,7 +189,8 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 }
 
 func (set *sourceSet) addFile(p sourceRoot, rel, name string) {
-	set.add(source{name: sources.Normalize(name), id: sources.ID(name), from: p.origin(rel), file: filepath.Join(p.dir, rel)})
+	file := filepath.Join(p.dir, rel)
+	set.add(source{name: sources.Normalize(name), id: sources.ID(name), from: p.origin(rel), file: file, slackUsers: set.slack.usersFor(file)})
 }
 
 func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
@@ -248,12 +253,23 @@ func (src source) open() (io.ReadCloser, error) {
 	if src.file == "" {
 		return io.NopCloser(bytes.NewReader(src.data)), nil
 	}
+	if src.slackUsers != nil {
+		return src.openSlackDay()
+	}
 	return os.Open(src.file)
 }
 
 func (src source) size() (int64, error) {
 	if src.file == "" {
 		return int64(len(src.data)), nil
+	}
+	if src.slackUsers != nil {
+		body, err := src.openSlackDay()
+		if err != nil {
+			return 0, err
+		}
+		defer func() { _ = body.Close() }()
+		return io.Copy(io.Discard, body)
 	}
 	info, err := os.Stat(src.file)
 	if err != nil {

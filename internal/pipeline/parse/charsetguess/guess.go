@@ -96,12 +96,30 @@ type reading struct {
 }
 
 // Guess tells the charset of raw, which is not UTF-8 or another form of Unicode.
-func Guess(raw []byte) Result {
+func Guess(raw []byte) Result { return guessAmong(raw, candidates()) }
+
+// GuessCodePage returns the encoding of file names in a ZIP archive. Windows writes them in a code page
+// of DOS, and a few programs in one of Windows.
+func GuessCodePage(names []byte) encoding.Encoding {
+	rarity := map[string]int{"ibm437": 0, "ibm850": 1, "ibm852": 4, "ibm866": 2, "shift_jis": 2, "gb18030": 2, "big5": 4, "euc-kr": 4, "windows-874": 6,
+		"windows-1252": 6, "windows-1251": 8}
+	var pages []candidate
+	for _, c := range candidates() {
+		if r, ok := rarity[c.name]; ok {
+			c.rarity = r
+			pages = append(pages, c)
+		}
+	}
+	best := guessAmong(names, pages).Charset
+	return pages[slices.IndexFunc(pages, func(c candidate) bool { return c.name == best })].encoding
+}
+
+func guessAmong(raw []byte, charsets []candidate) Result {
 	s, m := sampleOf(raw), loadModel()
 	context := m.contextCosts(s.plain)
 	var readings []reading
 	limit := math.MaxInt
-	for _, c := range candidates() {
+	for _, c := range charsets {
 		r := reading{charset: c.name, words: s.decode(c.encoding)}
 		m.price(&r, s, strings.Fields(c.languages), context, limit)
 		r.cost += c.rarity * bits

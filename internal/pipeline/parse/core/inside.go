@@ -58,3 +58,6 @@ func (j *Job) CountInside(size int64) error {
 	}
 	return nil
 }
+
+// ReadsArchives reports whether the source may be an archive. One that is embedded in a document is not read.
+func (j *Job) ReadsArchives() bool { return j.Depth == 0 || j.InMail }

@@ -78,6 +78,7 @@ type Job struct {
 
 	CompactTables bool // sheets name their columns once instead of in each row; see [TableText.Compact]
 
+	InMail bool   // the source is an attachment, or lies in one
 	Depth  int    // 0 for the source, 1 for a file inside of it, and so on
 	Inside *int64 // bytes of all files inside of the source that were parsed so far
 	Uneven *bool  // the rows of a table did not fit its header, in the source or a file inside of it

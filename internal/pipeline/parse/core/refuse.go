@@ -18,7 +18,7 @@ func Refuse(name, advice string) error {
 }
 
 // refuse names a zip file that holds none of the formats that are read. It returns nil for a plain archive,
-// unless that is embedded in another file or claims to be a document.
+// unless that is embedded in a file other than an email, or claims to be a document.
 func (a *Archive) refuse() error {
 	has := func(prefix string) bool {
 		for name := range a.byName {
@@ -37,7 +37,7 @@ func (a *Archive) refuse() error {
 		return Refuse("an XPS document", "convert it to PDF")
 	case a.Has("META-INF/MANIFEST.MF"):
 		return Refuse("an executable", AdviceNone)
-	case a.Job.Depth == 0 && !a.Has("[Content_Types].xml") && (a.Job.DeclaredKind() == KindArchive || !a.Job.FormatOf(a.Job.DeclaredKind()).Binary):
+	case a.Job.ReadsArchives() && !a.Has("[Content_Types].xml") && (a.Job.DeclaredKind() == KindArchive || !a.Job.FormatOf(a.Job.DeclaredKind()).Binary):
 		return nil
 	}
 	return Refuse("a zip archive", AdviceUnpack)

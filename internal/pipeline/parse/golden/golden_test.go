@@ -1,6 +1,7 @@
 package golden
 
 import (
+	"encoding/base64"
 	"flag"
 	"fmt"
 	"os"
@@ -99,9 +100,21 @@ func TestOnlyTheOutermostFileIsAnArchive_K4(t *testing.T) {
 			t.Errorf("%.8q is %s", data, p.MediaType)
 		}
 	}
-	mail := "From: a@example.com\nSubject: Flour\nContent-Type: application/gzip; name=a.gz\nContent-Transfer-Encoding: base64\n\nH4sIAAAAAAAAAwMAAAAAAAAAAAA=\n"
-	if p := parsetest.MustParse(t, "a.eml", "", []byte(mail)); p.IsArchive() || !strings.Contains(strings.Join(p.Warnings, ""), "gzip archive") {
-		t.Errorf("a mail is %s, with warnings %q", p.MediaType, p.Warnings)
+}
+
+func TestTheFilesOfAnAttachedArchiveArePartOfTheEmail_K4(t *testing.T) {
+	inner := parsetest.MakeZip(t, parsetest.Entry{Name: "b.md", Data: "# Oats\n\nTwo sacks."})
+	archive := parsetest.MakeZip(t, parsetest.Entry{Name: "a.txt", Data: "Rye."}, parsetest.Entry{Name: "bad.json", Data: "{"}, parsetest.Entry{Name: "in.zip", Data: string(inner)})
+	mail := []byte("From: a@example.com\nSubject: Flour\nContent-Type: application/zip; name=a.zip\nContent-Transfer-Encoding: base64\n\n" + base64.StdEncoding.EncodeToString(archive))
+	p := parsetest.MustParse(t, "a.eml", "", mail)
+	if p.IsArchive() || !strings.HasSuffix(strings.TrimSpace(parsetest.Outline(p)), "h2 a.zip\nh3 a.txt\np Rye.\nh3 in.zip/b.md\nh4 # Oats\np Two sacks.") ||
+		len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], `"bad.json" was skipped`) {
+		t.Errorf("%s with warnings %q:\n%s", p.MediaType, p.Warnings, parsetest.Outline(p))
+	}
+	in := core.FromBytes("a.eml", "", mail)
+	in.Limits.ArchiveEntryBytes = 100
+	if p, err := parsetest.Parser.Parse(t.Context(), in); err != nil || strings.Contains(p.Text, "Rye") || len(p.Warnings) != 1 {
+		t.Errorf("an archive beyond the limit gives %+v, %v", p, err)
 	}
 }
 

@@ -219,7 +219,9 @@ func (w *mailWriter) parseAttachment(f mailFile) (p *pipeline.Parsed, err error)
 	if len(f.data) == 0 {
 		return nil, core.Failf(core.ReasonMalformed, "it is empty, or was not saved with the email")
 	}
-	return w.job.ParseInside(f.name, f.mediaType, f.data)
+	attachment := *w.job
+	attachment.InMail = true
+	return attachment.ParseInside(f.name, f.mediaType, f.data)
 }
 
 // mailFileName is without the folders that some senders leave in it, and fit for a message.

@@ -32,11 +32,8 @@ type slackMessage struct {
 	Files []struct {
 		Name string `json:"name"`
 	} `json:"files"`
-	Attachments []struct {
-		Title    string `json:"title"`
-		Text     string `json:"text"`
-		Fallback string `json:"fallback"`
-	} `json:"attachments"`
+	Blocks      any `json:"blocks"`
+	Attachments any `json:"attachments"`
 }
 
 var (
@@ -54,34 +51,59 @@ func isSlackDay(text string) bool {
 	return dec.Decode(&m) == nil && m.Type == "message" && slackTimestamp.MatchString(m.Time)
 }
 
-// parseSlackDay makes a paragraph of each message, with its time in UTC and its author.
+// parseSlackDay makes a paragraph of each message, with its time in UTC and its author. Replies follow
+// the first message of their thread.
 func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
-	b, names := j.NewBuilder(), map[string]string{}
+	names, threads := map[string]string{}, map[string][]string{}
+	var order []string
 	var first time.Time
+	size := 0
 	err := eachJSON(j, json.RawMessage(t.Text), func(m slackMessage) error {
 		if name := core.FirstOf(m.Profile.RealName, m.Profile.Name); name != "" && len(name) < 200 {
 			names[m.User] = name
 		}
-		seconds, _ := strconv.ParseFloat(m.Time, 64) // 0 if it is malformed
-		at, text := time.Unix(int64(seconds), 0).UTC(), m.content(names)
 		if first.IsZero() {
-			first = at
+			first = slackTime(m.Time)
 		}
+		text, thread := m.content(names), core.FirstOf(m.Thread, m.Time)
 		if text == "" || m.Subtype == "channel_join" || m.Subtype == "channel_leave" {
 			return nil
 		}
 		author := core.FirstOf(names[m.User], m.Username, m.Bot.Name, m.User, "Bot")
-		if m.Thread != "" && m.Thread != m.Time {
+		switch {
+		case thread != m.Time && threads[thread] == nil: // the thread began in the file of an earlier day
+			author += " (in the thread of " + slackTime(thread).Format(slackTimeFormat) + ")"
+		case thread != m.Time:
 			author += " (in thread)"
 		}
-		return b.Paragraph(at.Format("2006-01-02 15:04 UTC") + ", " + author + ": " + text)
+		if threads[thread] == nil {
+			order = append(order, thread)
+		}
+		threads[thread] = append(threads[thread], slackTime(m.Time).Format(slackTimeFormat)+", "+author+": "+text)
+		if size += len(author) + len(text); size > j.Limits.TextBytes {
+			return core.TextTooLarge(j.Limits)
+		}
+		return nil
 	})
+	b := j.NewBuilder()
+	for _, thread := range order {
+		for i := 0; i < len(threads[thread]) && err == nil; i++ {
+			err = b.Paragraph(threads[thread][i])
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	out := b.DoneText(core.TypeJSON, t, slackTitle(j.In.Name, first))
 	out.Metadata["created"] = first.Format(time.RFC3339)
 	return out, nil
+}
+
+const slackTimeFormat = "2006-01-02 15:04 UTC"
+
+func slackTime(timestamp string) time.Time {
+	seconds, _ := strconv.ParseFloat(timestamp, 64) // 0 if it is malformed
+	return time.Unix(int64(seconds), 0).UTC()
 }
 
 // slackTitle names the channel, which is the file's folder, and the day.
@@ -93,12 +115,25 @@ func slackTitle(name string, at time.Time) string {
 	return title
 }
 
-// content returns the message's text, attachments and file names without Slack's markup.
-func (m slackMessage) content(names map[string]string) string {
-	parts := []string{m.Text}
-	for _, a := range m.Attachments {
-		parts = append(parts, core.FirstOf(strings.TrimSpace(a.Title+"\n"+a.Text), a.Fallback))
+// bodyLines returns the text and the blocks of a message. A person's blocks repeat the text, and an app's
+// text often summarizes its blocks.
+func (m slackMessage) bodyLines() []string {
+	blocks, _ := m.Blocks.([]any)
+	if m.Text != "" && len(blocks) == 1 {
+		if block, _ := blocks[0].(map[string]any); block["type"] == "rich_text" {
+			return []string{m.Text}
+		}
 	}
+	lines := slackLines(nil, m.Blocks)
+	if strings.Contains(core.Collapse(strings.Join(lines, " ")), core.Collapse(m.Text)) {
+		return lines
+	}
+	return append([]string{m.Text}, lines...)
+}
+
+// content returns the message's text, blocks, attachments and file names without Slack's markup.
+func (m slackMessage) content(names map[string]string) string {
+	parts := slackLines(m.bodyLines(), m.Attachments)
 	for _, f := range m.Files {
 		if f.Name != "" {
 			parts = append(parts, "File: "+f.Name)

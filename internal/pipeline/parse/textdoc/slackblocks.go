@@ -1,0 +1,82 @@
+package textdoc
+
+import (
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+// slackObject is a Block Kit block or element, or a legacy attachment. Apps fill them loosely, so
+// a value of an unexpected type is ignored.
+type slackObject map[string]any
+
+func (o slackObject) str(key string) string {
+	s, _ := o[key].(string)
+	return s
+}
+
+// slackLines appends the lines of text in a value of a message's blocks or attachments.
+func slackLines(lines []string, value any) []string {
+	switch v := value.(type) {
+	case string:
+		if v = strings.TrimSpace(v); v != "" {
+			lines = append(lines, v)
+		}
+	case []any:
+		for _, element := range v {
+			lines = slackLines(lines, element)
+		}
+	case map[string]any:
+		return slackObject(v).appendLines(lines)
+	}
+	return lines
+}
+
+func (o slackObject) appendLines(lines []string) []string {
+	switch o.str("type") {
+	case "actions", "input", "button":
+		return lines
+	case "rich_text_section", "rich_text_quote", "rich_text_preformatted":
+		return slackLines(lines, o.inlineText())
+	case "table":
+		rows, _ := o["rows"].([]any)
+		for _, row := range rows {
+			lines = slackLines(lines, strings.Join(slackLines(nil, row), " | "))
+		}
+		return lines
+	}
+	if title, value := o.str("title"), o.str("value"); title != "" && value != "" { // a field of an attachment
+		return append(lines, title+": "+value)
+	}
+	before := len(lines)
+	for _, key := range []string{"pretext", "author_name", "title", "text", "value", "fields", "elements", "blocks", "footer"} {
+		lines = slackLines(lines, o[key])
+	}
+	if len(lines) == before {
+		return slackLines(lines, core.FirstOf(o.str("fallback"), o.str("alt_text")))
+	}
+	return lines
+}
+
+// inlineText writes the elements of rich text in the markup of a message's text.
+func (o slackObject) inlineText() string {
+	var b strings.Builder
+	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+	elements, _ := o["elements"].([]any)
+	for _, element := range elements {
+		fields, _ := element.(map[string]any)
+		switch e := slackObject(fields); e.str("type") {
+		case "user":
+			b.WriteString("<@" + e.str("user_id") + "|" + e.str("user_name") + ">")
+		case "channel":
+			b.WriteString("<#" + e.str("channel_id") + ">")
+		case "link":
+			b.WriteString("<" + e.str("url") + "|" + escape.Replace(e.str("text")) + ">")
+		case "emoji":
+			b.WriteString(":" + e.str("name") + ":")
+		default:
+			b.WriteString(escape.Replace(e.str("text")))
+		}
+	}
+	return b.String()
+}
