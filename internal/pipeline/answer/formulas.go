@@ -9,9 +9,10 @@ import (
 const maxFormulaBytes = 2 << 10
 
 var (
-	// inlineStop and displayStop match what an inline and a display formula cannot contain.
-	inlineStop  = regexp.MustCompile("[\n`。]|\\. |~~~")
-	displayStop = regexp.MustCompile("`|~~~|\n[ \t\r]*\n")
+	// inlineStop and displayStop match what an inline and a display formula cannot contain. A further
+	// opening delimiter counts, which keeps the scan of a run of them linear.
+	inlineStop  = regexp.MustCompile("[\n`。]|\\. |~~~|\\\\\\(")
+	displayStop = regexp.MustCompile("`|~~~|\n[ \t\r]*\n|(?:^|[^\\\\])\\\\\\[")
 	// mathSign tells a formula from an amount of money, and from escaped brackets.
 	mathSign = regexp.MustCompile(`[=\\^_+<>]`)
 	// loadsURL matches the LaTeX with which KaTeX and MathJax make links or load images.
@@ -32,7 +33,7 @@ func formulaLen(before byte, s string) (n int, unclosed bool) {
 		if !ok {
 			continue
 		}
-		if d.opening == "$" && (isAlphanumeric(before) || leadingSpace(rest) > 0) {
+		if before == '\\' || d.opening == "$" && (isAlphanumeric(before) || leadingSpace(rest) > 0) {
 			return 0, false
 		}
 		body, after, closed := strings.Cut(rest[:min(len(rest), maxFormulaBytes)], d.closing)

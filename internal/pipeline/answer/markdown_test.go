@@ -84,7 +84,7 @@ func TestL3_ListItemsShareTheCitationAboveThem(t *testing.T) {
 
 func TestL3_FormulasStayWhole(t *testing.T) {
 	for _, formula := range []string{`$\frac{x}{2}$`, `\(\sqrt[2]{y}\)`, `$q \in [1, 2]$`, `$n! = N$`, `$2^{k[1]}$`,
-		"$$\na &= b. B \\\\\n[1]\n$$", "\\[\nF = m a\n\\]"} {
+		"$$\na &= b. B \\\\\n[1]\n$$", "\\[\nF = m a \\\\[2pt] b\n\\]"} {
 		got := statements("It is " + formula + " here [2].")
 		if len(got) != 1 || got[0].Text != "It is "+formula+" here." || !slices.Equal(got[0].Passages, []int{2}) {
 			t.Errorf("%s: %#v", formula, got)

@@ -1,0 +1,21 @@
+package chat
+
+import (
+	"testing"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func TestL3_CitationsStayOutsideOfBlocks(t *testing.T) {
+	for said, want := range map[string]string{
+		"It is $a$.":      "It is $a$. [1]",
+		"$$\na = b\n$$":   "$$\na = b\n$$\n\n[1]",
+		"\\[\na = b\n\\]": "\\[\na = b\n\\]\n\n[1]",
+		"```\nls\n```":    "```\nls\n```\n\n[1]",
+	} {
+		out := text{numbers: map[int32]int{1: 1}}
+		if got := out.statement(&v1.AnswerStatement{Text: said, Citations: []*v1.Citation{{Hit: 1}}}); got != want {
+			t.Errorf("%q: got %q, want %q", said, got, want)
+		}
+	}
+}
