@@ -98,6 +98,7 @@ func TestReadmeLeadsToAnAnswer(t *testing.T) {
 // firstHit matches the line with which granary search begins its best hit.
 var firstHit = regexp.MustCompile(`(?m)^1 .*$`)
 
+// The quickstart finds its documents, and the pages on search and chat continue from it as written.
 func TestQuickstartFindsItsDocuments(t *testing.T) {
 	for _, tool := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -105,11 +106,19 @@ func TestQuickstartFindsItsDocuments(t *testing.T) {
 		}
 	}
 	sideBySide(t)
-	u := newUser(t)
+	u := newUser(t, "--config", modelConfig(t))
 	u.dir = t.TempDir()
-	out, answers := u.paste(t, "set -e\n"+blocks(t, "../../docs/quickstart.md", "## Add documents\n"))
+	script := "set -e\n" + blocks(t, "../../docs/quickstart.md", "## Add documents\n")
+	for _, page := range []string{
+		"concepts/search", "concepts/keyword-search", "concepts/filters", "concepts/dates",
+		"guides/multi-search", "guides/facets", "guides/chat", "guides/reindex",
+	} {
+		script += blocks(t, "../../docs/"+page+".md", "")
+	}
+	out, answers := u.paste(t, script)
+	u.wants(out, `corrected "parentel" to "parental"`)
 	first := firstHit.FindAllString(out, -1)
-	if len(first) != 2 || !strings.Contains(first[0], "leave.md") || !strings.Contains(first[1], "travel.md") {
+	if len(first) < 2 || !strings.Contains(first[0], "leave.md") || !strings.Contains(first[1], "travel.md") {
 		t.Errorf("the first hits are %q:\n%s", first, out)
 	}
 	if len(answers) != 1 || !strings.Contains(answers[0], "sixteen weeks") {
