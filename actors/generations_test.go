@@ -213,7 +213,7 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 	})
 }
 
-// N1: kb rebuild cuts all documents by the settings in force. One that cannot be read again
+// N1: kb reindex cuts all documents by the settings in force. One that cannot be read again
 // keeps its chunks, and is named.
 func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 	t.Parallel()

@@ -81,7 +81,7 @@ func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string
 	j.result.KnowledgeBases = append(j.result.KnowledgeBases, restored)
 	if source.Generations.UsesVectorStore() && !j.writeExternalVectors(ctx, id) {
 		j.warn("%[1]s: its vectors are not in Qdrant, so it serves keyword search only. "+
-			"Run granary kb check %[1]s --repair, or granary kb rebuild %[1]s --vectors embedded.", id)
+			"Run granary kb check %[1]s --repair, or granary kb reindex %[1]s --vectors embedded.", id)
 	}
 	return nil
 }

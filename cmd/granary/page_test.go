@@ -87,7 +87,9 @@ func renderCommand(b *strings.Builder, cmd *cobra.Command, level string, common 
 		b.WriteString(codeBlock(cmd.Example))
 	}
 	for _, sub := range cmd.Commands() {
-		renderCommand(b, sub, "###", common)
+		if !sub.Hidden {
+			renderCommand(b, sub, "###", common)
+		}
 	}
 }
 

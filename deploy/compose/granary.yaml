@@ -20,7 +20,7 @@ redis:
   addresses: [redis:6379]
   password_file: /etc/granary/keys/redis-password
 # Vectors use the built-in index by default, which is faster. To move a knowledge base that does not
-# fit in memory to Qdrant: granary kb rebuild NAME --vectors qdrant
+# fit in memory to Qdrant: granary kb reindex NAME --vectors qdrant
 qdrant:
   url: http://qdrant:6334
   api_key_file: /etc/granary/keys/qdrant-key

@@ -277,7 +277,7 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 			return len(m.(*granaryv1.ListKnowledgeBasesResponse).GetKnowledgeBases()) == 2
 		}},
 		{[]string{"kb", "update", "handbook", "--top", "3"}, &granaryv1.UpdateKnowledgeBaseResponse{}, nil},
-		{[]string{"kb", "rebuild", "handbook", "--wait"}, &granaryv1.GetKnowledgeBaseResponse{}, nil},
+		{[]string{"kb", "reindex", "handbook", "--wait"}, &granaryv1.GetKnowledgeBaseResponse{}, nil},
 		{[]string{"kb", "rebuild", "handbook", "--cancel"}, &granaryv1.GetKnowledgeBaseResponse{}, nil},
 		{[]string{"kb", "promote", "handbook"}, &granaryv1.PromoteRebuildResponse{}, nil},
 		{[]string{"kb", "rollback", "handbook"}, &granaryv1.RollBackKnowledgeBaseResponse{}, nil},

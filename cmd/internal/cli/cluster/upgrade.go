@@ -17,7 +17,7 @@ func newUpgradeCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "upgrade",
 		Short: "Show the status of a rolling upgrade, or finalize it",
 		Long: `After all nodes run a new release, you can roll back to the previous release for one day by default
-(the rollback window, cluster.way_back). Features that the previous release cannot read stay
+(the rollback window, cluster.rollback_window). Features that the previous release cannot read stay
 disabled until the window closes. --finish closes it immediately.`,
 		Example: `  granary cluster upgrade
   granary cluster upgrade --finish`,

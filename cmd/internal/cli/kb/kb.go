@@ -24,7 +24,7 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
   granary kb list --json | jq -r '.knowledgeBases[].name'`,
 	}))
 	cmd.AddCommand(newCreateCmd(a), newGetCmd(a), newListCmd(a), newUpdateCmd(a), newDeleteCmd(a), newExportCmd(a), newImportCmd(a), newCheckCmd(a),
-		newRebuildCmd(a), newPromoteCmd(a), newRollbackCmd(a), newRevisionsCmd(a), newRestoreCmd(a))
+		newReindexCmd(a), newRebuildCmd(a), newPromoteCmd(a), newRollbackCmd(a), newRevisionsCmd(a), newRestoreCmd(a))
 	return cmd
 }
 

@@ -97,7 +97,7 @@ func parseSide(text string, both *granaryv1.Config) (*granaryv1.SearchRequest, e
 			}
 		}
 		if !strings.HasPrefix(path, "retrieval.") {
-			return nil, fmt.Errorf("%s is not a search setting; reindex with granary kb rebuild --hold, then compare generation=N", key)
+			return nil, fmt.Errorf("%s is not a search setting; reindex with granary kb reindex --hold, then compare generation=N", key)
 		}
 		if err := cmdutil.SetPath(config, path, value); err != nil {
 			return nil, err

@@ -13,19 +13,27 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
+// newRebuildCmd returns the reindex command under its former name, which help does not show.
 func newRebuildCmd(a *cmdutil.App) *cobra.Command {
+	cmd := newReindexCmd(a)
+	cmd.Use, cmd.Hidden = "rebuild NAME", true
+	cmd.Example = "  granary kb rebuild handbook --wait"
+	return cmd
+}
+
+func newReindexCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "rebuild NAME",
+		Use:   "reindex NAME",
 		Short: "Reindex a knowledge base without downtime",
 		Long: `Builds a new index version (a generation) in the background: it parses all stored documents again,
 chunks them with the current settings, and embeds the chunks that changed. If the server has a
 local model and the settings name no other, the knowledge base switches to it. With --model, it
 embeds the existing chunks with another model; add --rechunk to chunk them again too. Searches use
 the current index until the new one is complete, then switch atomically.`,
-		Example: `  granary kb rebuild handbook --wait
-  granary kb rebuild handbook --model use-multilingual-3/1 --hold
-  granary kb rebuild handbook --vectors qdrant
-  granary kb rebuild handbook --pause`,
+		Example: `  granary kb reindex handbook --wait
+  granary kb reindex handbook --model use-multilingual-3/1 --hold
+  granary kb reindex handbook --vectors qdrant
+  granary kb reindex handbook --pause`,
 		Args: cmdutil.ExactArgs("NAME"),
 	}
 	req := &granaryv1.RebuildKnowledgeBaseRequest{}
@@ -70,7 +78,7 @@ func newPromoteCmd(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "promote NAME",
 		Short: "Switch searches to a held or rolled-back index version",
-		Long: `Activates the index version (generation) that was built with "granary kb rebuild --hold", or the one
+		Long: `Activates the index version (generation) that was built with "granary kb reindex --hold", or the one
 that "granary kb rollback" replaced.`,
 		Example: "  granary kb promote handbook",
 		Args:    cmdutil.ExactArgs("NAME"),
@@ -86,7 +94,7 @@ func newRollbackCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "rollback NAME",
 		Short: "Switch searches back to the index before the last reindex",
 		Long: `Reactivates the previous index version. This is possible for one day after a reindex. The newer
-index is kept up to date: "granary kb promote" switches to it again, and "granary kb rebuild
+index is kept up to date: "granary kb promote" switches to it again, and "granary kb reindex
 --cancel" discards it.`,
 		Example: "  granary kb rollback handbook",
 		Args:    cmdutil.ExactArgs("NAME"),
