@@ -278,7 +278,7 @@ func (o *outsiders) contents() map[string]string {
 		"not UTF-8":              o.raw(head, strings.Replace(body, "ada", "ad\xff", 1)),
 		"deep JSON":              o.raw(head, body[:len(body)-1]+`,"x":`+strings.Repeat("[", 2000)+strings.Repeat("]", 2000)+"}"),
 		"byte order mark":        o.raw(head, "\ufeff"+body),
-		"huge header":            o.raw(`{"alg":"RS256","kid":"r","x5t":"`+strings.Repeat("A", 9000)+`"}`, body),
+		"huge header":            o.raw(`{"alg":"RS256","kid":"r","x5t":"`+strings.Repeat("A", caller.MaxTokenBytes)+`"}`, body),
 		"names in capitals":      o.raw(head, strings.NewReplacer(`"tenant"`, `"TENANT"`, `"sub"`, `"SUB"`).Replace(body)),
 		"a JWE of five parts":    b64([]byte(`{"alg":"RSA-OAEP","enc":"A256GCM"}`)) + ".AAAA.AAAA.AAAA.AAAA",
 		"a token within a token": o.raw(`{"alg":"RS256","kid":"r","cty":"JWT"}`, `"`+o.with(nil)+`"`),

@@ -29,7 +29,7 @@ const (
 	DefaultLife = 24 * time.Hour
 	MaxLife     = 366 * 24 * time.Hour
 
-	maxTokenBytes = 8 << 10
+	maxTokenBytes = caller.MaxTokenBytes
 )
 
 // ErrToken is every token that is not good. The reasons are for a log, not for

@@ -69,6 +69,8 @@ type ClaimNames struct {
 	Subject   string `yaml:"subject"`
 	// Groups lists the ids of the subject's groups. They get SubjectPrefix, like the subject.
 	Groups string `yaml:"groups"`
+	// Email holds an address that the user also matches in access rules, without SubjectPrefix. Default: none.
+	Email string `yaml:"email"`
 	// Audience stands in for aud in tokens that have none. Default: nothing does.
 	Audience string `yaml:"audience"`
 }

@@ -237,11 +237,15 @@ func (i *issuer) principal(c checked) (caller.Principal, error) {
 	if err != nil {
 		return caller.Principal{}, err
 	}
+	if err := i.checkSubject(c.claims, subject); err != nil {
+		return caller.Principal{}, err
+	}
 	p := caller.Principal{Tenant: tenant, Roles: roles, Workspace: workspace, Expires: c.expires.Add(*i.Leeway)}
 	if subject != "" {
 		p.Subject = i.SubjectPrefix + subject
 	}
 	p.Groups, p.GroupsIncomplete = i.groups(c.claims)
+	p.Aliases = i.aliases(c.claims, subject)
 	if !p.Valid() {
 		return caller.Principal{}, errShape("tenant or subject")
 	}
@@ -258,6 +262,9 @@ func (i *issuer) operator(c checked) (caller.Operator, error) {
 	roles, err := i.roles(c.claims)
 	if err != nil || !ok || len(roles) == 0 {
 		return caller.Operator{}, errShape("subject or roles")
+	}
+	if err := i.checkSubject(c.claims, subject); err != nil {
+		return caller.Operator{}, err
 	}
 	o := caller.Operator{Roles: roles, Expires: c.expires.Add(*i.Leeway)}
 	if subject != "" {

@@ -31,7 +31,7 @@ var checks = map[string]string{
 	"iss":       caller.CauseIssuer, "iss of operators": caller.CauseIssuer, "iss of tenants": caller.CauseIssuer,
 	"aud": caller.CauseAudience, "aud of operators": caller.CauseAudience,
 	"exp": caller.CauseTime, "no exp": caller.CauseTime, "nbf": caller.CauseTime, "iat": caller.CauseTime,
-	"roles": caller.CauseClaims, "subject": caller.CauseClaims, "subject or roles": caller.CauseClaims,
+	"roles": caller.CauseClaims, "subject": caller.CauseClaims, "subject or roles": caller.CauseClaims, "unverified email": caller.CauseClaims,
 	"audience or tenant": caller.CauseClaims, "audience, tenant or subject": caller.CauseClaims, "audience, tenant or roles": caller.CauseClaims,
 	"tenant, subject or workspace": caller.CauseClaims, "tenant or subject": caller.CauseClaims, "not a tenant of the issuer": caller.CauseClaims,
 }
@@ -39,7 +39,8 @@ var checks = map[string]string{
 const notYetValid = "not_yet_valid"
 
 // details are the checks that their cause would misname in the access log.
-var details = map[string]string{"nbf": notYetValid, "iat": notYetValid, "no exp": "invalid_claims", "alg": "wrong_algorithm"}
+var details = map[string]string{"nbf": notYetValid, "iat": notYetValid, "no exp": "invalid_claims", "alg": "wrong_algorithm",
+	"unverified email": "unverified_email"}
 
 // errShape is a text that is no token, or one with a part that is not good.
 func errShape(what string) error {

@@ -17,8 +17,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// MaxTokenBytes bounds what is hashed and parsed for an unauthenticated caller.
-const MaxTokenBytes = 8 << 10
+// MaxTokenBytes bounds what is hashed and parsed for an unauthenticated caller. The 200 group ids that Microsoft
+// Entra ID puts into a token take over 10 KiB, and group names take more.
+const MaxTokenBytes = 32 << 10
 
 var (
 	errNoCredential = withCause(CauseMissing, errors.New("no Authorization header"))
@@ -28,7 +29,7 @@ var (
 )
 
 // BearerToken returns the token of an Authorization header: scheme Bearer in any
-// case, one token of RFC 6750's characters, at most 8 KiB.
+// case, one token of RFC 6750's characters, at most [MaxTokenBytes].
 func BearerToken(header string) (string, bool) {
 	if len(header) > MaxTokenBytes+len("Bearer ") {
 		return "", false

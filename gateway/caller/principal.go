@@ -74,9 +74,10 @@ type Principal struct {
 	Grants []tenant.Grant
 	KeyID  string // of the API key that was shown, or that created the scoped token; "" for an access token
 
-	User   string   // the end user that the credential acts for; empty if none
-	Groups []string // the user's groups, as the credential states them
-	Scoped bool     // the credential is a scoped token, which never sees all documents
+	User    string   // the end user that the credential acts for; empty if none
+	Groups  []string // the user's groups, as the credential states them
+	Aliases []string // further user ids of the subject in access rules
+	Scoped  bool     // the credential is a scoped token, which never sees all documents
 	// GroupsIncomplete means that the token has groups that it does not list. See [kb.Reader].
 	GroupsIncomplete bool
 

@@ -44,7 +44,11 @@ func (p Principal) principals() []string {
 	case p.KeyID != "":
 		return []string{kb.KeyPrefix + p.KeyID}
 	}
-	return principalsOf(p.Subject, p.Groups)
+	principals := principalsOf(p.Subject, p.Groups)
+	for _, id := range p.Aliases {
+		principals = append(principals, kb.UserPrefix+id)
+	}
+	return principals
 }
 
 // SeesAllDocuments reports whether the principal bypasses the access rules of every knowledge base.

@@ -26,6 +26,9 @@ const (
 	scopedCallsPerMinute = 120
 )
 
+// maxScopedTokenBytes keeps a token small enough for links and proxies.
+const maxScopedTokenBytes = 8 << 10
+
 // CreateScopedToken implements the service.
 func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error) {
 	if len(s.cfg.KeyPepper) < caller.MinPepper || s.cfg.CheckScopeFilter == nil {
@@ -51,9 +54,9 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 	if err != nil {
 		return nil, err
 	}
-	if len(token) > caller.MaxTokenBytes {
+	if len(token) > maxScopedTokenBytes {
 		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "scope", "The token would have %d bytes, but the limit is %d. Use fewer groups or a shorter filter.",
-			len(token), caller.MaxTokenBytes)
+			len(token), maxScopedTokenBytes)
 	}
 	if err := s.checkDelegation(ctx, claims); err != nil {
 		return nil, err

@@ -1,0 +1,67 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// isEmailSubject reports whether the subject is the token's email address. The claim sub is never treated as one,
+// because the issuer guarantees that it is unique and case-sensitive.
+func (i *issuer) isEmailSubject(claims map[string]any, subject string) bool {
+	email, _ := claims["email"].(string)
+	name := i.Claims.Subject
+	return strings.HasSuffix(name, "email") || name != "sub" && email != "" && strings.EqualFold(subject, email)
+}
+
+// isUnverified reports whether a token says that the address in a claim is not verified. xms_edov is the claim of
+// Microsoft Entra ID. Some issuers send these booleans as strings or numbers.
+func isUnverified(claims map[string]any, name string) bool {
+	return slices.ContainsFunc([]string{"email_verified", "xms_edov", name + "_verified"}, func(flag string) bool {
+		value, there := claim(claims, flag)
+		text := fmt.Sprint(value)
+		return there && !strings.EqualFold(text, "true") && text != "1"
+	})
+}
+
+// checkSubject refuses a subject that is an unverified email address, which anyone could have entered.
+func (i *issuer) checkSubject(claims map[string]any, subject string) error {
+	if i.isEmailSubject(claims, subject) && isUnverified(claims, i.Claims.Subject) {
+		return errShape("unverified email")
+	}
+	return nil
+}
+
+// aliases returns the further user ids that a token matches in access rules and groups: email addresses in lower
+// case, as connectors write them. The subject keeps its case, because role bindings and rules may name it so.
+func (i *issuer) aliases(claims map[string]any, subject string) (ids []string) {
+	add := func(id string) {
+		if id != i.SubjectPrefix+subject && kb.ValidPrincipalID(id) {
+			ids = append(ids, id)
+		}
+	}
+	isLogin := i.Claims.Subject == "upn" || i.Claims.Subject == "preferred_username"
+	if i.isEmailSubject(claims, subject) || isLogin && strings.Contains(subject, "@") {
+		add(i.SubjectPrefix + lowerEmail(subject))
+	}
+	if name := i.Claims.Email; name != "" && !isUnverified(claims, name) {
+		if email, _, _ := text(claims, name); strings.Contains(email, "@") {
+			add(lowerEmail(email))
+		}
+	}
+	return ids
+}
+
+// lowerEmail lowers only letters that are the capital of their lower case. Otherwise the Kelvin sign would become a k,
+// and match another user's address.
+func lowerEmail(email string) string {
+	return strings.Map(func(r rune) rune {
+		if lower := unicode.ToLower(r); unicode.ToUpper(lower) == r {
+			return lower
+		}
+		return r
+	}, email)
+}
