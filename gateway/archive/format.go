@@ -88,6 +88,8 @@ type Document struct {
 	DocumentTime  time.Time                  `json:"document_time,omitzero"` // the date that was set
 	File          string                     `json:"file,omitempty"`         // id of the tenant's file that it is made of
 	Access        json.RawMessage            `json:"access,omitempty"`       // its access rule with id and lists, in protobuf JSON
+	// TokenGroups are the groups that Access denies and that were not in the directory, so only tokens name them.
+	TokenGroups []string `json:"token_groups,omitempty"`
 
 	// For people: not read back.
 	Version    int64     `json:"version,omitempty"`

@@ -218,7 +218,7 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 		principals = strings.Split(id.principals, principalSeparator)
 	}
 	answer, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
-		Header:    &nodev1.Header{Tenant: id.tenant, Principal: systemSubject, Internal: true},
+		Header:    SystemHeader(id.tenant),
 		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{KeyId: id.key, Subject: id.subject, Principals: principals}}})
 	if err != nil {
 		return nil, err

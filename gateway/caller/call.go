@@ -44,7 +44,7 @@ func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 		Reader: c.Principal.Reader,
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
-		h.RequiredRole = permissions[info.Spec.Procedure].role
+		h.RequiredRole = RequiredRole(info.Spec.Procedure)
 	}
 	return h, completeHeader(ctx, h, key)
 }
@@ -130,4 +130,9 @@ func NewOperatorHeader(ctx context.Context, tenant, key string) (*nodev1.Header,
 	}
 	h := &nodev1.Header{Tenant: tenant, Principal: operatorSubject + c.Operator.Subject, RequestId: c.RequestID, Remote: c.Remote, Internal: true}
 	return h, completeHeader(ctx, h, key)
+}
+
+// SystemHeader returns the header of a call that the server makes on its own behalf.
+func SystemHeader(tenant string) *nodev1.Header {
+	return &nodev1.Header{Tenant: tenant, Principal: systemSubject, Internal: true}
 }

@@ -124,7 +124,7 @@ func (u *keyUsage) flush(auth *Authenticator, tenant string) {
 		return
 	}
 	_, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, tenant, tenant, &nodev1.TenantCall{
-		Header:    &nodev1.Header{Tenant: tenant, Principal: systemSubject, Internal: true},
+		Header:    SystemHeader(tenant),
 		Operation: &nodev1.TenantCall_ReportKeyUse{ReportKeyUse: &nodev1.ReportKeyUse{Uses: uses}}})
 	if err != nil {
 		auth.log.DebugContext(ctx, "failed to record API key usage", slog.String("tenant", tenant), slog.Any("error", err))

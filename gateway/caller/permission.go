@@ -75,3 +75,6 @@ func grantProtos(grants []tenant.Grant) []*nodev1.Grant {
 	}
 	return out
 }
+
+// RequiredRole returns the role that an RPC requires.
+func RequiredRole(procedure string) string { return permissions[procedure].role }

@@ -135,3 +135,11 @@ func (c *Call) NoteBypass(msg *nodev1.KnowledgeBaseCall, reply *nodev1.Knowledge
 		c.Bypass = auditAllDocuments
 	}
 }
+
+// Self returns the principal by which access rules name a key or the subject of an access token.
+func (p Principal) Self() string {
+	if p.KeyID != "" {
+		return kb.KeyPrefix + p.KeyID
+	}
+	return kb.UserPrefix + p.Subject
+}

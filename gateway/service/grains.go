@@ -182,3 +182,16 @@ func Forward[R any](ctx context.Context, s *Backend, req interface{ GetKnowledge
 	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
 	return rpc.Result(result(reply), err)
 }
+
+// AskAs sends a read that is part of another call. It requires the role of procedure, the RPC that offers the same read.
+func (b *Backend) AskAs(ctx context.Context, procedure, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	if err := b.Auth.Reauthenticate(ctx); err != nil {
+		return nil, err
+	}
+	h, err := caller.NewHeader(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	h.RequiredRole = caller.RequiredRole(procedure)
+	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
+}

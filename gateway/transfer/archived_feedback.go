@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // feedbackPage is how much feedback an export holds at a time.
@@ -22,8 +23,8 @@ const feedbackPage = 200
 // read in reverse.
 func (e *exporter) feedback(w *archive.Writer) error {
 	newest, err := e.listFeedback("")
-	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
-		return nil // its node is of a release that has none, or it may be about hidden documents
+	if isOmitted(err) {
+		return nil
 	}
 	if err != nil || len(newest.GetFeedback()) == 0 {
 		return err
@@ -52,8 +53,8 @@ func (e *exporter) feedback(w *archive.Writer) error {
 func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) {
 	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	reply, err := e.AskKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{
-		ListFeedback: &v1.ListFeedbackRequest{PageSize: feedbackPage, PageToken: token}}}, "")
+	reply, err := e.AskAs(ctx, granaryv1connect.SearchServiceListFeedbackProcedure, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{
+		ListFeedback: &v1.ListFeedbackRequest{PageSize: feedbackPage, PageToken: token}}})
 	return rpc.Result(reply.GetFeedbackList(), err)
 }
 

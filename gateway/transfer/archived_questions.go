@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // testQuestions writes them, if there are any. Their runs stay behind: they are of revisions
@@ -18,10 +19,10 @@ import (
 func (e *exporter) testQuestions(w *archive.Writer) error {
 	ctx, cancel := context.WithTimeout(e.ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	reply, err := e.AskKnowledgeBase(ctx, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
-		ListTestQuestions: &v1.ListTestQuestionsRequest{}}}, "")
-	if kb.Is(err, kb.ReasonUnknownOperation) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
-		return nil // its node is of a release that has none, or they may be about hidden documents
+	reply, err := e.AskAs(ctx, granaryv1connect.QualityServiceListTestQuestionsProcedure, e.id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListTestQuestions{
+		ListTestQuestions: &v1.ListTestQuestionsRequest{}}})
+	if isOmitted(err) {
+		return nil
 	}
 	questions := reply.GetTestQuestions().GetQuestions()
 	if err != nil || len(questions) == 0 {

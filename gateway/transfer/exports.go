@@ -158,6 +158,9 @@ type exporter struct {
 	id     string
 	export string
 	after  int64
+
+	workspace string
+	directory directory
 }
 
 func (e *exporter) page() (*nodev1.ExportPage, error) {
@@ -174,6 +177,9 @@ func (e *exporter) ask(ctx context.Context, r *nodev1.ReadExport) (*nodev1.Expor
 	p := reply.GetExportPage()
 	if p == nil {
 		return nil, rpc.ErrReply
+	}
+	if e.export == "" {
+		e.workspace = kb.WorkspaceOr(p.GetKnowledgeBase().GetWorkspace())
 	}
 	e.export = p.GetExport()
 	if n := len(p.GetDocuments()); n > 0 {
@@ -233,7 +239,7 @@ func (e *exporter) write(w *archive.Writer, page *nodev1.ExportPage) (erased int
 				erased++
 				continue
 			}
-			line, err := toArchiveDocument(d)
+			line, err := e.document(d)
 			if err != nil {
 				return erased, err
 			}
@@ -271,4 +277,10 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 		return false, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState, "A document was erased while it was being exported. Start the export again.")
 	}
 	return true, err
+}
+
+// isOmitted reports whether err means that an export goes without a section, because the caller may not read it or
+// the knowledge base's node is of a release without it.
+func isOmitted(err error) bool {
+	return kb.Is(err, kb.ReasonPermission) || kb.Is(err, kb.ReasonAllDocumentsRequired) || kb.Is(err, kb.ReasonUnknownOperation)
 }

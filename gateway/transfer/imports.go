@@ -88,6 +88,9 @@ type importer struct {
 	expired   int64
 	checked   bool // nothing is stored
 
+	directory    directory
+	hasDirectory bool // the archive brings the groups of its tenant
+
 	// Of a tenant's archive: its files, and the bytes of them by hash.
 	files     map[string]bool
 	fileBlobs map[string]journal.BlobInfo
@@ -275,6 +278,9 @@ func (im *importer) Document(d archive.Document) error {
 		}
 	}
 	if err := im.Validate(spec); err != nil {
+		return err
+	}
+	if err := im.checkDeniedGroups(d, spec.GetAccess()); err != nil {
 		return err
 	}
 	im.documents++

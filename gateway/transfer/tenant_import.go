@@ -171,7 +171,7 @@ func (im *tenantImporter) KnowledgeBase(id string) (archive.Sink, error) {
 		return nil, err
 	}
 	im.part = &importer{Backend: im.Backend, ctx: im.ctx, tenant: im.limits, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool),
-		nextCheck: service.QuotaCheckBytes, files: im.files, fileBlobs: im.fileBlobs, key: im.key + "/" + id, spec: &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
+		nextCheck: service.QuotaCheckBytes, hasDirectory: true, files: im.files, fileBlobs: im.fileBlobs, key: im.key + "/" + id, spec: &v1.ImportSpec{KnowledgeBaseId: id, ValidateOnly: im.spec.GetValidateOnly()},
 		workspaceFor: func(workspace string) string {
 			if !im.workspaces[workspace] || im.spec.GetValidateOnly() { // what is not made yet cannot be checked
 				return ""

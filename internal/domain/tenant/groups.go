@@ -181,3 +181,11 @@ func (t *Tenant) dropConnectorGroups(kbID string) (events []kb.Event) {
 	}
 	return events
 }
+
+// MissingDenyGroupsError refuses an import or a restore whose access rules deny groups that the tenant lacks.
+func MissingDenyGroupsError(groups []string) *kb.Error {
+	list := strings.Join(groups, ", ")
+	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonGroupNotFound, "Access rules deny %s, which the tenant's directory lacks, so the "+
+		"members could read the documents. Create each group with granary group set, and try again. A group that only tokens name can be empty.", list).
+		With("group", list)
+}

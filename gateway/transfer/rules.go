@@ -1,0 +1,85 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/gateway/archive"
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// document converts a document for the archive. A caller who is subject to access rules may not read their lists, so
+// its archive has rules that allow only itself.
+func (e *exporter) document(d *nodev1.ExportDocument) (archive.Document, error) {
+	rule, p := d.GetSpec().GetAccess(), caller.FromContext(e.ctx).Principal
+	if rule != nil && !tenant.SeesAllDocuments(p.Grants, e.workspace, e.id) {
+		rule = &v1.AccessRule{Id: rule.GetId(), Allow: []*v1.AllowList{{Principals: []string{p.Self()}}}}
+		d = proto.CloneOf(d)
+		d.Spec.Access = rule
+	}
+	out, err := toArchiveDocument(d)
+	if err == nil {
+		out.TokenGroups, err = e.directory.missing(e.ctx, e.Backend, rule.GetDeny())
+	}
+	return out, err
+}
+
+// checkDeniedGroups refuses a document whose rule denies a group of the source's directory that this tenant lacks,
+// because the group's members could then read it.
+func (im *importer) checkDeniedGroups(d archive.Document, rule *v1.AccessRule) error {
+	if im.hasDirectory {
+		return nil
+	}
+	denied := slices.DeleteFunc(slices.Clone(rule.GetDeny()), func(p string) bool { return slices.Contains(d.TokenGroups, p) })
+	missing, err := im.directory.missing(im.ctx, im.Backend, denied)
+	if len(missing) > 0 {
+		return tenant.MissingDenyGroupsError(missing)
+	}
+	return err
+}
+
+// directory caches which groups are in the tenant's directory, by principal.
+type directory struct{ has map[string]bool }
+
+// missing returns those of the principals that are groups outside the directory.
+func (d *directory) missing(ctx context.Context, b *service.Backend, principals []string) (groups []string, err error) {
+	for _, p := range principals {
+		id, isGroup := strings.CutPrefix(p, kb.GroupPrefix)
+		if !isGroup {
+			continue
+		}
+		if _, known := d.has[p]; !known {
+			if d.has == nil {
+				d.has = make(map[string]bool)
+			}
+			if d.has[p], err = hasGroup(ctx, b, id); err != nil {
+				return nil, err
+			}
+		}
+		if !d.has[p] {
+			groups = append(groups, p)
+		}
+	}
+	return groups, nil
+}
+
+// hasGroup asks as the server, because editors import but may not read the directory.
+func hasGroup(ctx context.Context, b *service.Backend, id string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	_, err := b.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{
+		ListGroupMembers: &v1.ListGroupMembersRequest{Group: id, PageSize: 1}}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
+	if kb.Is(err, kb.ReasonGroupNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
