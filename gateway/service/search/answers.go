@@ -11,7 +11,6 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
-	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -63,6 +62,7 @@ func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1co
 
 // answer retrieves passages, and sends them, the statements and the end.
 func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
+	turn := newTurn(req.GetQuestion())
 	r, err := s.retrieve(ctx, req)
 	if err != nil {
 		return err
@@ -74,7 +74,6 @@ func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.A
 	if err := send(first); err != nil {
 		return err
 	}
-	turn := storedTurn{Question: clip.Bytes(req.GetQuestion(), storedTextBytes)}
 	end := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
 	if hits := r.found.GetHits(); len(hits) > 0 {
 		end, err = s.cfg.Answers.Answer(ctx, req, hits, func(text string, cited []int) error {

@@ -36,6 +36,19 @@ type storedTurn struct {
 	Question  string   `json:"question"`
 	Answer    string   `json:"answer,omitempty"`
 	Documents []string `json:"documents,omitempty"` // that the answer cites
+	// Versions, by document, and Asked tell the cited texts from later ones under the same id.
+	Versions map[string]int64 `json:"versions,omitempty"`
+	Asked    time.Time        `json:"asked,omitzero"`
+}
+
+func newTurn(question string) storedTurn {
+	return storedTurn{Question: clip.Bytes(question, storedTextBytes), Versions: make(map[string]int64), Asked: time.Now()}
+}
+
+// cites reports whether d still has the text that the answer cited. It accepts nil.
+func (t *storedTurn) cites(d *v1.Document) bool {
+	return d != nil && d.GetState() != v1.DocumentState_DOCUMENT_STATE_DELETING &&
+		d.GetSearchableVersion() == t.Versions[d.GetName()] && !d.GetCreateTime().AsTime().After(t.Asked)
 }
 
 // add appends a statement to the answer. Uncited text is left out, because no document says who may still read it.
@@ -47,6 +60,7 @@ func (t *storedTurn) add(s *v1.AnswerStatement) {
 	for _, c := range s.GetCitations() {
 		if !slices.Contains(t.Documents, c.GetDocument()) {
 			t.Documents = append(t.Documents, c.GetDocument())
+			t.Versions[c.GetDocument()] = c.GetVersion()
 		}
 	}
 }
@@ -82,34 +96,41 @@ func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turn
 	return turns, nil
 }
 
-// dropUnreadableAnswers removes the answers that cite a document which has since been deleted or hidden from the caller,
-// or from AsUser if that is set.
-func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, asUser *v1.EndUser) error {
+// dropUnreadableAnswers removes the answers that cite a document which has since been deleted, replaced, or hidden from
+// the caller, or from asUser if that is set.
+func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, asUser *v1.EndUser) (err error) {
 	own := *caller.FromContext(ctx) // the audit record keeps the revision and the reason of the search
 	own.AsUser = asUser
 	ctx = caller.WithCall(ctx, &own)
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	readable := make(map[string]bool)
+	documents := make(map[string]*v1.Document)
 	for i, t := range turns {
 		for _, name := range t.Documents {
-			if _, known := readable[name]; !known {
-				owner, err := rpc.DocumentOwner("name", name)
-				if err == nil {
-					_, err = s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: &v1.GetDocumentRequest{Name: name}}}, "")
-				}
-				if err != nil && !kb.Is(err, kb.ReasonDocumentNotFound) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) &&
-					!kb.Is(err, kb.ReasonPermission) && !kb.Is(err, kb.ReasonAllDocumentsRequired) {
+			if _, known := documents[name]; !known {
+				if documents[name], err = s.readableDocument(ctx, name); err != nil {
 					return err
 				}
-				readable[name] = err == nil
 			}
-			if !readable[name] {
+			if !t.cites(documents[name]) {
 				turns[i] = storedTurn{Question: t.Question}
 			}
 		}
 	}
 	return nil
+}
+
+// readableDocument returns a document, or nil if it is gone or hidden.
+func (s answers) readableDocument(ctx context.Context, name string) (*v1.Document, error) {
+	owner, err := rpc.DocumentOwner("name", name)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: &v1.GetDocumentRequest{Name: name}}}, "")
+	if kb.Is(err, kb.ReasonDocumentNotFound) || kb.Is(err, kb.ReasonKnowledgeBaseNotFound) || kb.Is(err, kb.ReasonPermission) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
+		return nil, nil
+	}
+	return reply.GetDocument(), err
 }
 
 // storeConversation stores the latest turns. A failure does not fail the answer, which the caller already has.
