@@ -28,11 +28,7 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	takeCtx, cancel := context.WithTimeout(ctx, rateLimitTimeout)
 	defer cancel()
 	start := time.Now()
-	take := q.searcher.Meters.Take
-	if q.endUser {
-		take = q.searcher.Meters.TakeForEndUser
-	}
-	_, err := take(takeCtx, q.scope.Tenant, tenant.MeterVectors)
+	err := q.charge(takeCtx)
 	if err == nil {
 		return nil
 	}
@@ -53,6 +49,22 @@ func (q *Query) takeVectorOperation(ctx context.Context) error {
 	q.fallback, q.message = "keyword_search", why+"; results are from keyword search only"
 	q.recordStep("count", time.Since(start), why)
 	return nil
+}
+
+// charge spends a vector operation of the end user, if there is one, and then of the tenant. The user's meter only
+// rejects at its limit: a tenant on a node of an earlier release does not know it.
+func (q *Query) charge(ctx context.Context) error {
+	meters, take := q.searcher.Meters, q.searcher.Meters.Take
+	if q.user != "" {
+		if _, err := meters.Take(ctx, q.scope.Tenant, tenant.MeterUserVectors.Of(q.user)); kb.Is(err, kb.ReasonVectorLimit) {
+			return err
+		}
+	}
+	if q.endUser {
+		take = meters.TakeForEndUser
+	}
+	_, err := take(ctx, q.scope.Tenant, tenant.MeterVectors)
+	return err
 }
 
 // fallBackToKeywords switches to keyword search because a dependency is unavailable.

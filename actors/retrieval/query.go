@@ -32,6 +32,7 @@ type Query struct {
 
 	scopeFilter string // see [Request.Restrict]
 	endUser     bool
+	user        string
 
 	access                     Access
 	restricted, restrictedFrom *search.View // the last result of [Query.view], and the view that it masks

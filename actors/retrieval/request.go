@@ -37,7 +37,8 @@ type Request struct {
 	filter     *filter.Filter
 
 	scopeFilter string // of a scoped token; included in filter
-	endUser     bool   // see [kb.IsEndUser]
+	endUser     bool   // see [tenant.IsEndUser]
+	user        string // see [tenant.EndUserOf]
 }
 
 // Parse validates a search request. The error is a *kb.Error.
@@ -95,7 +96,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 		q.results, q.counted = nil, q.part.GetCharged()
 	}
 	q.useIndex(t.Index, t.Engine)
-	if q.scopeFilter, q.endUser = r.scopeFilter, r.endUser; q.scopeFilter != "" {
+	if q.scopeFilter, q.endUser, q.user = r.scopeFilter, r.endUser, r.user; q.scopeFilter != "" {
 		q.pending = nil // it counts documents that the filter hides
 	}
 	if q.config.Mode != settings.ModeKeyword {

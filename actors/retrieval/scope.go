@@ -28,6 +28,9 @@ func ParseScopeFilter(text string) (*filter.Filter, error) {
 // rate limit that end users have. The error is a *kb.Error.
 func (r *Request) Restrict(h *nodev1.Header) error {
 	r.endUser = !h.GetInternal() && tenant.IsEndUser(wire.GrantsOf(h))
+	if r.endUser {
+		r.user = tenant.EndUserOf(h.GetPrincipal(), h.GetRemote())
+	}
 	r.scopeFilter = h.GetScopedCaller().GetFilter()
 	scope, err := ParseScopeFilter(r.scopeFilter)
 	r.filter = scope.And(r.filter)

@@ -25,10 +25,14 @@ type rateLimits struct {
 	lessor string // identifies this activation
 	meters map[tenant.Meter]*rateMeter
 
-	// The meters of API keys and scoped tokens are kept in memory, for the current window only. So
-	// they have no burst, and start over with a new owner.
-	credentials      map[tenant.Meter]*rateMeter
-	credentialWindow time.Time
+	// transient holds the current window of the meters of credentials and end users, by period.
+	transient map[time.Duration]*meterWindow
+}
+
+// meterWindow is the meters that are kept only in memory, for one window.
+type meterWindow struct {
+	start  time.Time
+	meters map[tenant.Meter]*rateMeter
 }
 
 type rateMeter struct {
@@ -42,15 +46,16 @@ type reservationsReleasedMsg struct{}
 
 func (g *tenantGrain) ensureRates() *rateLimits {
 	if g.rates == nil {
-		g.rates = &rateLimits{base: &g.base, lessor: uuid.NewString(), meters: make(map[tenant.Meter]*rateMeter)}
+		g.rates = &rateLimits{base: &g.base, lessor: uuid.NewString(), meters: make(map[tenant.Meter]*rateMeter),
+			transient: make(map[time.Duration]*meterWindow)}
 	}
 	return g.rates
 }
 
 // meter returns a meter, advanced to the current window.
 func (l *rateLimits) meter(m tenant.Meter) *rateMeter {
-	if m.Kind() == tenant.MeterCredential {
-		return l.credentialMeter(m, l.cfg.Now())
+	if !m.IsDurable() {
+		return l.transientMeter(m, l.cfg.Now(), l.tenant.Limits())
 	}
 	r := l.meters[m]
 	if r == nil {
@@ -61,15 +66,17 @@ func (l *rateLimits) meter(m tenant.Meter) *rateMeter {
 	return r
 }
 
-func (l *rateLimits) credentialMeter(m tenant.Meter, now time.Time) *rateMeter {
-	if window := now.Truncate(m.Period()); !window.Equal(l.credentialWindow) {
-		l.credentials, l.credentialWindow = make(map[tenant.Meter]*rateMeter), window
+func (l *rateLimits) transientMeter(m tenant.Meter, now time.Time, limits settings.Limits) *rateMeter {
+	w, start := l.transient[m.Period()], now.Truncate(m.Period())
+	if w == nil || !start.Equal(w.start) {
+		w = &meterWindow{start, make(map[tenant.Meter]*rateMeter)}
+		l.transient[m.Period()] = w
 	}
-	r := l.credentials[m]
+	r := w.meters[m]
 	if r == nil {
 		r = &rateMeter{rate: tenant.NewRate(m, nil)}
-		r.rate.Roll(now, m.Base(settings.Limits{}))
-		l.credentials[m] = r
+		r.rate.Roll(now, m.Base(limits))
+		w.meters[m] = r
 	}
 	return r
 }
@@ -117,7 +124,7 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 	lease, rec := r.rate.Lease(tenant.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
 		Window: q.GetWindow(), Held: q.GetHeld(), Used: q.GetUsed(), Want: q.GetWant(), Background: q.GetBackground(),
 		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), m.Base(g.tenant.Limits()))
-	if rec != nil && m.Kind() == tenant.MeterCredential {
+	if rec != nil && !m.IsDurable() {
 		r.rate.Committed(*rec)
 		g.grantTokens(c, q)
 		return

@@ -107,6 +107,9 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 				return err
 			}
 		}
+		if spec.Procedure == createScopedToken {
+			defer func() { _ = auth.CountTokenCreation(ctx, "") }() // a request that never reaches its handler counts too
+		}
 		if spec.Schema != nil { // a method this server has
 			if err := who.authorize(FromContext(ctx), spec.Procedure); err != nil {
 				return err

@@ -109,6 +109,8 @@ type Call struct {
 
 	FailedTargets map[string]*kb.Error // of a search in several knowledge bases, by name; for the audit log
 
+	counted bool // see [Authenticator.CountTokenCreation]
+
 	AuthFailure string // why the credential was rejected; for the log, never for the caller
 }
 

@@ -31,17 +31,49 @@ const (
 // opens. Calls that show usage or revoke access are exempt while they are infrequent. That allowance is per caller and
 // node, so a flood with one credential cannot keep others from revoking it.
 func (auth *Authenticator) countCall(ctx context.Context, info *connect.CallInfo) error {
-	if auth.cfg.Meters == nil {
+	c := FromContext(ctx)
+	p := &c.Principal
+	if auth.cfg.Meters == nil || info.Spec.Procedure == createScopedToken {
 		return nil
 	}
-	p := &FromContext(ctx).Principal
 	if uncounted[info.Spec.Procedure] && !p.Scoped { // an end user must not use up the allowance of the parent key
 		if now := auth.now(); auth.cache.entry(p.cacheKey(), now).takeExempt(now) {
 			return nil
 		}
 	}
-	var limits [3]rateLimit
-	for i, l := range auth.appendRateLimits(limits[:0], p, info.Spec.Procedure) {
+	return auth.charge(ctx, info, tenant.IsEndUser(p.Grants), c.EndUser())
+}
+
+// createScopedToken is charged by [Authenticator.CountTokenCreation], once the request has named its user.
+const createScopedToken = granaryv1connect.AccessServiceCreateScopedTokenProcedure
+
+// CountTokenCreation charges a CreateScopedToken call, once. End users decide how often a backend creates tokens, so
+// it counts as a call of the token's user, whatever the role of the backend's key.
+func (auth *Authenticator) CountTokenCreation(ctx context.Context, user string) error {
+	c := FromContext(ctx)
+	info, ok := connect.CallInfoForServerContext(ctx)
+	if auth.cfg.Meters == nil || !ok || c.counted {
+		return nil
+	}
+	if c.counted = true; user != "" {
+		user = tenant.EndUserSubject + user
+	}
+	return auth.charge(ctx, info, true, user)
+}
+
+// EndUser identifies the person who calls, or returns "" unless that is an end user. See [tenant.EndUserOf].
+func (c *Call) EndUser() string {
+	if !tenant.IsEndUser(c.Principal.Grants) {
+		return ""
+	}
+	return tenant.EndUserOf(c.Principal.Subject, c.Remote)
+}
+
+// charge spends a token of each limit of a call. endUser is as in [rateLimit]; user, if set, has limits of its own.
+func (auth *Authenticator) charge(ctx context.Context, info *connect.CallInfo, endUser bool, user string) error {
+	p := &FromContext(ctx).Principal
+	var limits [5]rateLimit
+	for i, l := range auth.appendRateLimits(limits[:0], p, endUser, user) {
 		take := l.account.Take
 		if l.endUser {
 			take = l.account.TakeForEndUser
@@ -52,12 +84,15 @@ func (auth *Authenticator) countCall(ctx context.Context, info *connect.CallInfo
 		}
 		if e, ok := errors.AsType[*kb.Error](err); ok && e.Reason == kb.ReasonCallLimit {
 			return e.With("policy", l.policy)
-		} else if err != nil {
+		} else if err != nil && l.policy != policyEndUser { // a tenant on a node of an earlier release has no such meter
 			return err
 		}
 	}
 	return nil
 }
+
+// policyEndUser names the limits of one end user.
+const policyEndUser = "end_user"
 
 // A rateLimit is one of the limits that a call counts against.
 type rateLimit struct {
@@ -69,13 +104,20 @@ type rateLimit struct {
 
 // appendRateLimits appends the limits of a call. The narrowest comes first, so that a call which it
 // rejects costs the others nothing.
-func (auth *Authenticator) appendRateLimits(limits []rateLimit, p *Principal, procedure string) []rateLimit {
+func (auth *Authenticator) appendRateLimits(limits []rateLimit, p *Principal, endUser bool, user string) []rateLimit {
 	own := func(policy, id string, callsPerMinute int32, endUser bool) {
 		m := tenant.CredentialMeter(id, callsPerMinute)
 		limits = append(limits, rateLimit{policy, m.Period(), auth.cfg.Meters.Account(p.Tenant, m), endUser})
 	}
 	if p.Scoped {
 		own(CredentialScoped, p.Claims.GetId(), p.Claims.GetScope().GetCallsPerMinute(), false)
+	}
+	if user != "" && p.keyLimit > 0 {
+		own(policyEndUser, p.KeyID+"/"+user, int32(tenant.UserShare(int64(p.keyLimit))), false)
+	}
+	if user != "" && !p.Unverified {
+		m := tenant.MeterUserCalls.Of(user)
+		limits = append(limits, rateLimit{policyEndUser, m.Period(), auth.cfg.Meters.Account(p.Tenant, m), false})
 	}
 	if p.keyLimit > 0 {
 		own(CredentialAPIKey, p.KeyID, p.keyLimit, p.Scoped)
@@ -84,8 +126,6 @@ func (auth *Authenticator) appendRateLimits(limits []rateLimit, p *Principal, pr
 	if calls == nil {
 		calls = auth.cfg.Meters.Account(p.Tenant, tenant.MeterCalls)
 	}
-	// End users decide how often a backend creates tokens, whatever the role of its key.
-	endUser := tenant.IsEndUser(p.Grants) || procedure == granaryv1connect.AccessServiceCreateScopedTokenProcedure
 	return append(limits, rateLimit{"calls", tenant.MeterCalls.Period(), calls, endUser})
 }
 

@@ -20,12 +20,6 @@ import (
 // A scoped token is a signed statement by its parent, an API key or an access token. Nothing is stored
 // about it. Each call derives its grants from what the parent may do now, so it ends with the parent.
 
-// Subjects of scoped tokens, in journals and the audit log.
-const (
-	endUserSubject   = "user:"
-	anonymousSubject = "anonymous"
-)
-
 var errScopedToken = withCause(CauseSignature, scopedtoken.ErrInvalid)
 
 // admitScoped authenticates a scoped token.
@@ -46,10 +40,10 @@ func (auth *Authenticator) AdmitClaims(ctx context.Context, claims *nodev1.Scope
 		return Principal{}, withCause(CauseOther, errors.New("scoped tokens are disabled until the upgrade is finished"))
 	}
 	scope := claims.GetScope()
-	p := Principal{Tenant: claims.GetTenant(), Subject: anonymousSubject, Expires: claims.GetExpireTime().AsTime(), KeyID: claims.GetParentKeyId(),
+	p := Principal{Tenant: claims.GetTenant(), Subject: tenant.AnonymousSubject, Expires: claims.GetExpireTime().AsTime(), KeyID: claims.GetParentKeyId(),
 		User: scope.GetUser(), Groups: scope.GetGroups(), Scoped: true, Claims: claims}
 	if p.User != "" {
-		p.Subject = endUserSubject + p.User
+		p.Subject = tenant.EndUserSubject + p.User
 	}
 	t, err := auth.lookupAccess(ctx, p.cacheKey())
 	switch {

@@ -339,3 +339,29 @@ func TestEndUsersCannotLockAdminsOut_M2(t *testing.T) {
 		}
 	}
 }
+
+func TestOneEndUserCannotLockOutTheOthers_M4(t *testing.T) {
+	t.Parallel()
+	w := newTeamWorld(t, ofTier("starter"))
+	ok(w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
+		LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200, VectorOperationsPerMinute: 20}}))(t)
+	search := func(c *nodetest.Clients, n int) error {
+		_, err := c.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: teamKB, Query: fmt.Sprint("plan ", n),
+			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}})
+		return err
+	}
+	reasons := make(map[string]bool)
+	for n := range 250 { // a new token for each search
+		r, err := w.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, User: "u1"}})
+		if err == nil {
+			err = search(nodetest.Dial(t, w.URL, r.GetToken()), n)
+		}
+		reasons[reasonOrNone(t, err)] = true
+	}
+	if !reasons[kb.ReasonCallLimit] || !reasons[kb.ReasonVectorLimit] {
+		t.Errorf("the first user met only %v", reasons)
+	}
+	if err := search(w.token(&granaryv1.TokenScope{User: "u2"}), -1); err != nil {
+		t.Errorf("the first search of a second user: %v", err)
+	}
+}

@@ -52,7 +52,15 @@ func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1co
 	if s.cfg.Answers == nil {
 		return s.noAnswers(ctx, id)
 	}
-	done, err := s.answering.acquire(caller.FromContext(ctx).Principal.Tenant, s.cfg.AnswersAtOnce)
+	c := caller.FromContext(ctx)
+	if user := c.EndUser(); user != "" {
+		done, err := s.answering.acquire(c.Principal.Tenant+"/"+user, "This end user", (s.cfg.AnswersAtOnce+1)/2)
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
+	done, err := s.answering.acquire(c.Principal.Tenant, "Your tenant", s.cfg.AnswersAtOnce)
 	if err != nil {
 		return err
 	}
@@ -114,29 +122,29 @@ func statement(text string, named []int, hits []*v1.Hit) *v1.AnswerStatement {
 	return out
 }
 
-// inflightLimiter limits each tenant's concurrent answers. The zero value is ready.
+// inflightLimiter limits the concurrent answers of each tenant and end user. The zero value is ready.
 type inflightLimiter struct {
 	mu       sync.Mutex
 	inflight map[string]int
 }
 
-// acquire takes one of a tenant's slots, until done is called.
-func (t *inflightLimiter) acquire(tenant string, most int) (done func(), err error) {
+// acquire takes one of a key's slots, until done is called. who names the key in the error.
+func (t *inflightLimiter) acquire(key, who string, most int) (done func(), err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if most > 0 && t.inflight[tenant] >= most {
-		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "Your tenant has reached this node's limit of %d concurrent answers. Retry when one has finished.", most).
+	if most > 0 && t.inflight[key] >= most {
+		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "%s has reached this node's limit of %d concurrent answers. Retry when one has finished.", who, most).
 			With("limit", fmt.Sprint(most)).After(time.Second)
 	}
 	if t.inflight == nil {
 		t.inflight = make(map[string]int)
 	}
-	t.inflight[tenant]++
+	t.inflight[key]++
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.inflight[tenant]--; t.inflight[tenant] == 0 {
-			delete(t.inflight, tenant)
+		if t.inflight[key]--; t.inflight[key] == 0 {
+			delete(t.inflight, key)
 		}
 	}, nil
 }

@@ -31,6 +31,9 @@ const maxScopedTokenBytes = 8 << 10
 
 // CreateScopedToken implements the service.
 func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error) {
+	if err := s.Auth.CountTokenCreation(ctx, req.GetScope().GetUser()); err != nil {
+		return nil, err
+	}
 	if len(s.cfg.KeyPepper) < caller.MinPepper || s.cfg.CheckScopeFilter == nil {
 		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Scoped tokens are not enabled on this server.")
 	}

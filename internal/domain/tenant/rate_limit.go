@@ -31,7 +31,7 @@ func CredentialMeter(id string, callsPerMinute int32) Meter {
 	return MeterCredential + Meter("/"+strconv.Itoa(int(callsPerMinute))+"/"+id)
 }
 
-// Kind returns the meter's name without the limit and id of a credential.
+// Kind returns the meter's name without the credential or user that it counts for.
 func (m Meter) Kind() Meter {
 	kind, _, _ := strings.Cut(string(m), "/")
 	return Meter(kind)
@@ -40,9 +40,9 @@ func (m Meter) Kind() Meter {
 // Period returns the length of the meter's windows, or 0 for an unknown meter.
 func (m Meter) Period() time.Duration {
 	switch m.Kind() {
-	case MeterCalls:
+	case MeterCalls, MeterUserCalls:
 		return time.Hour
-	case MeterVectors, MeterCredential:
+	case MeterVectors, MeterUserVectors, MeterCredential:
 		return time.Minute
 	}
 	return 0
@@ -59,13 +59,17 @@ func (m Meter) Base(l settings.Limits) int64 {
 		return max(0, l.APICallsPerHour)
 	case MeterVectors:
 		return max(0, l.VectorOperationsPerMinute)
+	case MeterUserCalls:
+		return UserShare(l.APICallsPerHour)
+	case MeterUserVectors:
+		return UserShare(l.VectorOperationsPerMinute)
 	}
 	return 0
 }
 
 // Reason returns the error reason for exceeding the limit.
 func (m Meter) Reason() string {
-	if m == MeterVectors {
+	if m == MeterVectors || m.Kind() == MeterUserVectors {
 		return kb.ReasonVectorLimit
 	}
 	return kb.ReasonCallLimit
