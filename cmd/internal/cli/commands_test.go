@@ -477,10 +477,10 @@ func TestDocListSendsStates(t *testing.T) {
 // Deleting several documents goes on after one that fails.
 func TestDocDeleteGoesOnAfterAFailure(t *testing.T) {
 	f := &fake{answer: func(req proto.Message) (proto.Message, error) {
-		if strings.HasSuffix(req.(*granaryv1.DeleteDocumentRequest).GetName(), "/a") {
+		if strings.HasSuffix(req.(interface{ GetName() string }).GetName(), "/a") {
 			return nil, rpcError(t, connect.CodeNotFound, "DOCUMENT_NOT_FOUND", "no such document", 0)
 		}
-		return &emptypb.Empty{}, nil
+		return script(req)
 	}}
 	r := granary(t, f.serve(t, false), world{}, "doc", "delete", "handbook", "a", "b")
 	wantCode(t, r, cmdutil.ExitFailed)

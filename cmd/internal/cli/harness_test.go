@@ -55,8 +55,9 @@ type fake struct {
 	upload func(spec *granaryv1.DocumentSpec, data []byte) (*granaryv1.UploadDocumentResponse, error)
 	watch  func(ctx context.Context, req *granaryv1.WatchEventsRequest, send func(*granaryv1.WatchEventsResponse) error) error
 
-	archives granaryv1connect.ArchiveServiceHandler
-	synced   []*granaryv1.Document // the result of a lookup by origin or hash
+	archives   granaryv1connect.ArchiveServiceHandler
+	connectors granaryv1connect.ConnectorServiceHandler
+	synced     []*granaryv1.Document // the result of a lookup by origin or hash
 }
 
 func (f *fake) note(ctx context.Context, req proto.Message) {
@@ -267,6 +268,9 @@ func (f *fake) serve(t *testing.T, http1 bool) string {
 	granaryv1connect.RegisterAccessServiceHandler(server, f)
 	granaryv1connect.RegisterTenantAdminServiceHandler(server, f)
 	granaryv1connect.RegisterWebhookServiceHandler(server, f)
+	if f.connectors != nil {
+		granaryv1connect.RegisterConnectorServiceHandler(server, f.connectors)
+	}
 	if f.archives != nil {
 		granaryv1connect.RegisterArchiveServiceHandler(server, f.archives)
 	}

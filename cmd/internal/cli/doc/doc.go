@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
@@ -154,38 +153,6 @@ func printDocument(o *output.Printer, d *granaryv1.Document) {
 		{"updated", output.Time(d.GetUpdateTime())},
 		{"revision", fmt.Sprint(d.GetRevision())},
 	})
-}
-
-func newDeleteCmd(a *cmdutil.App) *cobra.Command {
-	return &cobra.Command{
-		Use:     "delete KB DOC...",
-		Short:   "Delete documents and remove them from search results",
-		Example: "  granary doc delete handbook leave.md-1f3870be",
-		Args:    cmdutil.MinArgs("KB", "DOC"),
-		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-			failed := 0
-			for _, arg := range args[1:] {
-				res, err := cmdutil.WithDocument(ctx, s, args[0], arg, func(name string) (*emptypb.Empty, error) {
-					return cmdutil.Call(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{Name: name, RequestId: cmdutil.RequestID()})
-				})
-				if err != nil {
-					if len(args) == 2 || ctx.Err() != nil {
-						return err
-					}
-					failed++
-					cmdutil.PrintFailure(out.Err, "failed "+output.OneLine(arg)+": ", s.Explain(ctx, err))
-					continue
-				}
-				if err := out.Show(res, nil, func() { out.Printf("deleted %s\n", resource.DocID(arg)) }); err != nil {
-					return err
-				}
-			}
-			if failed > 0 {
-				return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not deleted", failed, len(args)-1)}
-			}
-			return nil
-		}),
-	}
 }
 
 func newCancelCmd(a *cmdutil.App) *cobra.Command {
