@@ -133,7 +133,7 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 
 func TestACallerIsCountedWithoutALookUpUntilTheAccountEnds_B4(t *testing.T) {
 	w, m := metered(t, 1000, 1000)
-	ada, eve := w.token("viewer"), w.tokenOf("umbrella", "eve", "viewer")
+	ada, eve := w.token("editor"), w.tokenOf("umbrella", "eve", "editor") // end users have further accounts
 	for range 3 {
 		w.post(ada, getKB, `{"name":"handbook"}`)
 		w.post(eve, getKB, `{"name":"handbook"}`)
