@@ -32,6 +32,7 @@ func layoutPages(b *core.Builder, pages [][]pdfLine) error {
 	for i, lines := range pages {
 		b.Page = i + 1
 		if i+1 < len(pages) {
+			y.words.finishSentence(lines, pages[i+1])
 			y.words.joinOverPages(lines, pages[i+1])
 		}
 		if err := y.page(slices.DeleteFunc(lines, func(l pdfLine) bool { return l.text == "" })); err != nil {

@@ -16,6 +16,8 @@ const (
 var (
 	numerals   = regexp.MustCompile(`\d+`)
 	pageNumber = regexp.MustCompile(`^(?i)[-–— ]*((page|seite|p\.|página|pagina) ?)?\d+( ?(of|von|de|di|sur|/) ?\d+)?[-–— ]*$`)
+	pageLabel  = regexp.MustCompile(`(?i)\b(page|seite|p\.|página|pagina) $`)
+	pageTotal  = regexp.MustCompile(`^(?i) ?(of|von|de|di|sur|/) ?\d+( |$)`)
 	unitWords  = regexp.MustCompile(`(?i)thousands|millions|billions`)
 )
 
@@ -25,24 +27,28 @@ type marginKey struct {
 	height int
 }
 
-// keyOf replaces the page's number in a line by its offset from the page's position in the file.
-func keyOf(l *pdfLine, page int) marginKey {
-	const maxOffset = 40
-	text := l.text
-	found := numerals.FindAllStringIndex(text, -1)
-	for i, at := range found {
-		n, err := strconv.Atoi(text[at[0]:at[1]])
-		outer := at[0] == 0 || at[1] == len(text) && (len(l.cells) > 1 || strings.ContainsAny(text, "|·•")) || i == 0 && pageNumber.MatchString(text) ||
-			strings.HasSuffix(strings.ToLower(text[:at[0]]), "page ")
-		if err == nil && outer && (max(n-page, page-n) <= maxOffset || pageNumber.MatchString(text) && n < 1000) {
-			text = text[:at[0]] + "#" + strconv.Itoa(n-page) + text[at[1]:]
-			break
+// keysOf returns the keys under which a line may repeat: its text, and its text with each possible page
+// number replaced by its offset from the page's position in the file.
+func keysOf(l *pdfLine, page int) []marginKey {
+	const maxOffset, maxNumerals = 40, 16
+	text, height := l.text, int(l.base/8)
+	if l.scanned {
+		height = 0 // no two sheets lie alike
+	}
+	keys := []marginKey{{text, height}}
+	for i, at := range numerals.FindAllStringIndex(text, maxNumerals) {
+		before, number, after := text[:at[0]], text[at[0]:at[1]], text[at[1]:]
+		n, err := strconv.Atoi(number)
+		if err != nil || max(n-page, page-n) > maxOffset && (n >= 1000 || !pageNumber.MatchString(text)) {
+			continue
+		}
+		outer := before == "" || after == "" && (len(l.cells) > 1 || strings.ContainsAny(text, "|·•")) || i == 0 && pageNumber.MatchString(text)
+		isCell := slices.ContainsFunc(l.cells, func(c pdfCell) bool { return strings.Contains(c.text, number) && pageNumber.MatchString(c.text) })
+		if outer || isCell || pageLabel.MatchString(before[max(0, len(before)-12):]) || pageTotal.MatchString(after) && strings.HasSuffix(before, " ") {
+			keys = append(keys, marginKey{before + "#" + strconv.Itoa(n-page) + after, height})
 		}
 	}
-	if l.scanned {
-		return marginKey{text: text} // no two sheets lie alike
-	}
-	return marginKey{text, int(l.base / 8)}
+	return keys
 }
 
 // margins returns the outermost lines of a page, from the top and from the bottom.
@@ -68,9 +74,14 @@ func dropRunningLines(pages [][]pdfLine) {
 		sides[i] = margins(lines)
 		for k, l := range slices.Concat(sides[i][0], sides[i][1]) {
 			if l.table == nil && (k < len(sides[i][0]) || !slices.Contains(sides[i][0], l)) {
-				counts[keyOf(l, i)]++
+				for _, key := range keysOf(l, i) {
+					counts[key]++
+				}
 			}
 		}
+	}
+	keyOf := func(l *pdfLine, page int) marginKey {
+		return slices.MaxFunc(keysOf(l, page), func(a, b marginKey) int { return counts[a] - counts[b] })
 	}
 	body, seen := sizeClasses(pages).body, map[marginKey]bool{}
 	for i := range pages {

@@ -250,7 +250,7 @@ func (p *pdfPage) line(from, to int) (pdfLine, pdfTurn) {
 		p.markStruck(from, to, l)
 	}
 	words := make([]pdfCell, 0, len(spans))
-	for _, w := range spans {
+	for _, w := range p.splitTightWords(spans, turn, l.size) {
 		words = p.appendWord(words, w[0], w[1], turn, l.size)
 		p.countMapped((w[0]+w[1])/2, words[len(words)-1].text)
 	}

@@ -47,15 +47,17 @@ func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 	}
 	taken, placed := make([]bool, len(fragments)), map[int][]pdfLine{}
 	for _, t := range found {
-		texts := make([]string, len(t.Fragments))
-		for k, i := range t.Fragments {
-			taken[i], texts[k] = true, fragments[i].Text
+		for _, i := range t.Fragments {
+			taken[i] = true
 		}
-		typical, at := fragments[t.Fragments[len(t.Fragments)/2]], fragments[t.Fragments[0]].Line
-		l := pdfLine{text: strings.Join(texts, " "), table: &pdfTable{t.Rows, t.Header, t.Named, t.Edges}, base: t.Box.Top, low: t.Box.Bottom,
-			size: typical.Size, scanned: lines[at].scanned, leader: lines[typical.Line].leader}
-		l.left, l.right = mirror(t.Box.Left, t.Box.Right)
-		placed[at] = append(placed[at], l)
+	}
+	for _, t := range found {
+		at := fragments[t.Fragments[0]].Line
+		for _, l := range linesOfTable(t, fragments, taken) {
+			l.left, l.right = mirror(l.left, l.right)
+			l.scanned, l.leader = lines[at].scanned, lines[fragments[t.Fragments[len(t.Fragments)/2]].Line].leader
+			placed[at] = append(placed[at], l)
+		}
 	}
 	var out []pdfLine
 	for i, l := range lines {
@@ -74,6 +76,22 @@ func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 		}
 	}
 	return out
+}
+
+// linesOfTable returns one line for a table, or one for each block if it is only blocks side by side.
+func linesOfTable(t tables.Table, fragments []tables.Fragment, taken []bool) (lines []pdfLine) {
+	for _, block := range sideBySideBlocks(t, fragments, taken) {
+		lines = append(lines, blockLine(block, fragments))
+	}
+	if lines != nil {
+		return lines
+	}
+	texts := make([]string, len(t.Fragments))
+	for k, i := range t.Fragments {
+		texts[k] = fragments[i].Text
+	}
+	return []pdfLine{{text: strings.Join(texts, " "), table: &pdfTable{t.Rows, t.Header, t.Named, t.Edges}, left: t.Box.Left, right: t.Box.Right,
+		base: t.Box.Top, low: t.Box.Bottom, size: fragments[t.Fragments[len(t.Fragments)/2]].Size}}
 }
 
 // fragmentsOf lists the cells of all lines. Those of line i are from starts[i] to starts[i+1].
