@@ -347,3 +347,25 @@ func TestTheScheduleWaitsAsLongAsASourceAsks_K6(t *testing.T) {
 		}
 	})
 }
+
+func TestAnItemThatAListingMissesKeepsItsDocumentWithCurrentPermissions_K6(t *testing.T) {
+	bubble(t, setup{}, func(t *testing.T, w *world) {
+		c, d := w.connected(), w.drive
+		for _, id := range []string{"listed", "missed", "deleted"} {
+			d.put(id, driveFile{id + ".txt", id, []string{"user:ann"}})
+		}
+		c.run(false, false)
+		d.remove("deleted")
+		d.put("missed", driveFile{"missed.txt", "missed", []string{"user:bob"}})
+		d.change(func() { d.unindexed = map[string]bool{"missed": true} })
+		d.failWith(failingAt("verify", errOutage))
+		if run := c.run(false, false); run.GetError() == nil || len(c.mirrored()) != 3 {
+			t.Errorf("while items cannot be looked up: %v", run)
+		}
+		d.failWith(nil)
+		if run := c.run(false, false); run.GetDeletedCount() != 1 || len(run.GetNotes()) != 1 || d.fetched != 3 {
+			t.Errorf("%d fetches, %v", d.fetched, run)
+		}
+		c.wantMirror("with a gap in the listing")
+	})
+}

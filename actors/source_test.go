@@ -24,7 +24,9 @@ type drive struct {
 	oldest   int      // cursors below it have expired
 	password string
 	fetched  int
-	// fault is asked before each listed item ("list"), fetch and group. It may block.
+	// unindexed are the ids that listings miss.
+	unindexed map[string]bool
+	// fault is asked before each listed item ("list"), fetch, group and lookup ("verify"). It may block.
 	fault func(ctx context.Context, step string) error
 }
 
@@ -89,7 +91,7 @@ func (d driveReader) Check(ctx context.Context) error { return d.step(ctx, "chec
 
 func (d driveReader) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
 	d.mu.Lock()
-	ids, cursor := slices.Sorted(maps.Keys(d.files)), len(d.log)
+	ids, cursor := slices.DeleteFunc(slices.Sorted(maps.Keys(d.files)), func(id string) bool { return d.unindexed[id] }), len(d.log)
 	d.mu.Unlock()
 	return strconv.Itoa(cursor), d.visit(ctx, ids, yield)
 }
@@ -103,6 +105,18 @@ func (d driveReader) Changes(ctx context.Context, cursor string, yield func(conn
 		return "", connector.Errorf(connector.CursorExpired, "expired")
 	}
 	return strconv.Itoa(from + len(ids)), d.visit(ctx, ids, yield)
+}
+
+func (d driveReader) Verify(ctx context.Context, ids []string, yield func(connector.Item) error) error {
+	if err := d.step(ctx, "verify"); err != nil {
+		return err
+	}
+	return d.visit(ctx, ids, func(item connector.Item) error {
+		if item.Deleted {
+			return nil
+		}
+		return yield(connector.Item{ID: item.ID, Access: item.Access, Warning: item.Warning})
+	})
 }
 
 func (d driveReader) visit(ctx context.Context, ids []string, yield func(connector.Item) error) error {

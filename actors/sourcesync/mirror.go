@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"hash/maphash"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +24,9 @@ const (
 	maxListed = 10_000_000
 	// throttleAttempts is how often a listing or a fetch starts while the source keeps throttling.
 	throttleAttempts = 3
+	// maxInteractiveWait is the longest that a check or a preview waits to repeat a request, because its caller waits too.
+	maxInteractiveWait = time.Minute
+	maxWarnings        = 10 // of the connector, in the notes of a run
 	// A scheduled run lists everything if the last full listing is this old. It repairs what changes do not show.
 	fullListingInterval        = 24 * time.Hour
 	partialFullListingInterval = time.Hour // for a source whose changes lack deletions or permissions
@@ -35,12 +41,13 @@ type mirror struct {
 	groups *groupSync
 
 	// Guarded by Run.mu.
-	present   map[string]bool // by origin: whether a document's item was last listed as existing
-	unsettled bool            // a change was not stored, so the cursor must not pass it
-	stale     bool            // a permission change may not have been stored
-	notBefore time.Time
-	warned    int
-	warning   string // the first one, with its path
+	present        map[string]bool // by origin: whether a document's item was last listed as existing
+	unsettled      bool            // a change was not stored, so the cursor must not pass it
+	stale          bool            // a permission change may not have been stored
+	notBefore      time.Time
+	warned         int
+	warning        string // the first one, with its path
+	sourceWarnings []string
 }
 
 func newMirror(r *Run) *mirror { return &mirror{Run: r, present: make(map[string]bool)} }
@@ -52,8 +59,29 @@ func (m *mirror) open() (closeIdle func(), err error) {
 	}
 	guarded := m.cfg.NewClient()
 	client := &http.Client{Transport: pacedTransport{next: guarded.Transport, pacer: m.pacer, counts: &m.cfg.counts}, CheckRedirect: guarded.CheckRedirect}
-	m.source, err = m.typ.Open(connector.Config{Values: allSettings(m.Site), Client: client})
+	m.source, err = m.typ.Open(connector.Config{Values: allSettings(m.Site), Client: client, Sleep: m.sleep, Warn: m.warn, WillFetch: m.willFetch})
 	return guarded.CloseIdleConnections, err
+}
+
+// sleep implements connector.Config.Sleep. It gives up at once on a wait that the caller would not see end.
+func (m *mirror) sleep(ctx context.Context, d time.Duration) error {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < d || m.Number == 0 && d > maxInteractiveWait {
+		return context.DeadlineExceeded
+	}
+	return grain.Sleep(ctx, d)
+}
+
+// warn implements connector.Config.Warn.
+func (m *mirror) warn(message string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch message = printable(message, 800); {
+	case slices.Contains(m.sourceWarnings, message):
+	case len(m.sourceWarnings) < maxWarnings:
+		m.sourceWarnings = append(m.sourceWarnings, message)
+	case len(m.sourceWarnings) == maxWarnings:
+		m.sourceWarnings = append(m.sourceWarnings, "further warnings are not shown")
+	}
 }
 
 // run syncs the source.
@@ -74,6 +102,7 @@ func (m *mirror) run() {
 	if err == nil && m.unreachable == nil {
 		m.groups.finish()
 	}
+	m.result.Notes = append(m.result.Notes, m.sourceWarnings...)
 	complete := err == nil && m.unreachable == nil
 	if complete {
 		m.gone = m.goneDocuments()
@@ -111,6 +140,9 @@ func (m *mirror) listWithRetries() (string, error) {
 	m.result.Incremental = m.canListChanges()
 	for attempt := 1; ; attempt++ {
 		cursor, err := m.listAndSync()
+		if err == nil && !m.isUnreachable() {
+			err = m.verifyUnlisted(m.syncAccess)
+		}
 		if m.result.Incremental && connector.KindOf(err) == connector.CursorExpired {
 			m.result.Incremental = false
 			m.note("%.200s, so everything was listed", err)
@@ -193,6 +225,37 @@ func (m *mirror) list(ctx context.Context, visit func(connector.Item) error) (cu
 		cursor, err = m.source.List(ctx, yield)
 	}
 	return cursor, sourceError(err)
+}
+
+// verifyUnlisted keeps the documents whose items a full listing has missed, although the source still has them. It
+// calls visit with each such item, which has the document's name and the source's current permissions.
+func (m *mirror) verifyUnlisted(visit func(connector.Item)) error {
+	verifier, ok := m.source.(connector.Verifier)
+	if !ok || m.result.Incremental {
+		return nil
+	}
+	var ids []string
+	for origin, d := range m.known {
+		if _, listed := m.present[origin]; !listed && m.ownsDocument(d) && m.patterns.selects(d.Name) {
+			ids = append(ids, strings.TrimPrefix(origin, originPrefix(m.Site.ID)))
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	kept := 0
+	err := verifier.Verify(m.ctx, ids, func(item connector.Item) error {
+		if d := m.known[m.originOf(item)]; d != nil {
+			item.Path, item.Link, m.present[d.Origin] = d.Name, d.Link(), true
+			visit(item)
+			kept++
+		}
+		return m.ctx.Err()
+	})
+	if kept > 0 {
+		m.warn(fmt.Sprintf("items that exist but are missing from the source's search index: %d; their documents are kept, and their text may be out of date", kept))
+	}
+	return sourceError(err)
 }
 
 // isGone reports whether a complete listing has shown that a document's item is deleted or excluded.

@@ -78,9 +78,20 @@ func (m *mirror) hasDescription(d *kb.Document, w *wanted) bool {
 		d.Item.SetsAccess == w.item.SetsAccess && (w.rule == nil || d.Rule == w.rule.ID)
 }
 
+func (m *mirror) originOf(item connector.Item) string {
+	return originPrefix(m.Site.ID) + storable(item.ID, 2048)
+}
+
+// willFetch implements connector.Config.WillFetch.
+func (m *mirror) willFetch(item connector.Item) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.patterns.selects(item.Path) && !hasContent(m.known[m.originOf(item)], item)
+}
+
 // match returns an item's origin and document, and records whether the document is to stay.
 func (m *mirror) match(item connector.Item) (origin string, d *kb.Document, selected bool) {
-	origin, selected = originPrefix(m.Site.ID)+storable(item.ID, 2048), !item.Deleted && m.patterns.selects(item.Path)
+	origin, selected = m.originOf(item), !item.Deleted && m.patterns.selects(item.Path)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if d = m.known[origin]; d != nil {
@@ -93,7 +104,12 @@ func (m *mirror) match(item connector.Item) (origin string, d *kb.Document, sele
 }
 
 // syncItem brings an item's document up to date, and records the outcome.
-func (m *mirror) syncItem(item connector.Item) {
+func (m *mirror) syncItem(item connector.Item) { m.sync(item, true) }
+
+// syncAccess is syncItem for an item whose content is not known.
+func (m *mirror) syncAccess(item connector.Item) { m.sync(item, false) }
+
+func (m *mirror) sync(item connector.Item, withContent bool) {
 	if m.ctx.Err() != nil || m.isUnreachable() {
 		return
 	}
@@ -108,7 +124,7 @@ func (m *mirror) syncItem(item connector.Item) {
 		if w.rule, err = m.ruleFor(item, w.name); err == nil && d != nil && !m.hasDescription(d, w) {
 			err = m.put(w, item, nil) // first, so that a revoked permission does not depend on the fetch
 		}
-		if described = err == nil; !described || hasContent(d, item) {
+		if described = err == nil; !described || !withContent || hasContent(d, item) {
 			return err
 		}
 		return m.fetchWithRetries(item, w, d == nil)

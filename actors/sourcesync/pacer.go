@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 // maxPause is the longest that a run waits for a throttling source. If the source asks for more, the run ends.
-const maxPause = 15 * time.Minute
+const maxPause = connector.MaxWait
 
 // pacer spaces the requests of a run, and holds all of them back while the source throttles.
 type pacer struct {

@@ -134,6 +134,10 @@ func (m *mirror) preview(out *granaryv1.PreviewConnectorResponse) (gone []*kb.Do
 		}
 		return nil
 	})
+	if err == nil {
+		err = m.verifyUnlisted(func(connector.Item) { out.UnchangedCount++ })
+	}
+	out.Notes = m.sourceWarnings
 	for _, d := range m.known {
 		if m.isGone(d) {
 			gone = append(gone, d)

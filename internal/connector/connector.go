@@ -6,7 +6,8 @@
 // Invariants, which package connectortest checks:
 //
 //   - A listing that returns nil is complete. A failed page or an unreadable folder fails the listing,
-//     and is never taken for an empty one.
+//     and is never taken for an empty one. A folder that the source closes to the account has left the
+//     source, and [Config.Warn] names it. A [Verifier] completes its listing in a second step.
 //   - An item whose permissions cannot be read is visible to nobody.
 //   - The network is reached only through [Config.Client]. The server's environment, files and cloud
 //     identity are never used.
@@ -43,6 +44,13 @@ type ChangeLister interface {
 	// possibly for others, including deletions of ids that were never listed. Store next only with all of
 	// these changes. After [CursorExpired], which may follow some items, call List.
 	Changes(ctx context.Context, cursor string, yield func(Item) error) (next string, err error)
+}
+
+// Verifier is a connector whose listing can miss items that exist, because it comes from a search index.
+type Verifier interface {
+	// Verify looks up items that a listing has missed. It calls yield for those that are still in the
+	// source, with only ID, Access and Warning set. Delete the others only if it returns nil.
+	Verify(ctx context.Context, ids []string, yield func(Item) error) error
 }
 
 // GroupReader is a connector whose items' permissions name groups.

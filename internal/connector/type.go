@@ -51,10 +51,19 @@ type Config struct {
 	Values Values
 	// Client is the only way to the network. It follows redirects, and its Transport is not nil.
 	Client *http.Client
-	// Sleep waits before a connector retries a throttled or failed request, which it does a few times and
-	// for at most a minute each. It may return an error to give up. Nil uses a timer.
+	// Sleep waits before a connector repeats a throttled or failed request, which it does a few times and
+	// for at most [MaxWait] each. It may return an error to give up. Nil uses a timer.
 	Sleep func(ctx context.Context, d time.Duration) error
+	// Warn reports something that is left out without failing the run, in words that are safe to show to the
+	// tenant. It may be called from several goroutines. Nil discards warnings.
+	Warn func(message string)
+	// WillFetch reports whether the caller is going to fetch a listed item, so that a connector can download
+	// several at once. Nil means all items.
+	WillFetch func(Item) bool
 }
+
+// MaxWait is the longest Retry-After that is waited for. A longer one is returned as [Throttled].
+const MaxWait = 15 * time.Minute
 
 // Values are settings and secrets by name. They print as a placeholder.
 type Values map[string]string
@@ -77,6 +86,12 @@ func (t Type) Open(cfg Config) (Connector, error) {
 		}
 	}
 	cfg.Values = values
+	if cfg.Warn == nil {
+		cfg.Warn = func(string) {}
+	}
+	if cfg.WillFetch == nil {
+		cfg.WillFetch = func(Item) bool { return true }
+	}
 	return t.New(cfg)
 }
 

@@ -29,6 +29,7 @@ func Type() connector.Type {
 			{Name: "edition", Title: "Edition", Default: "auto", Choices: []string{"auto", "cloud", "datacenter"}, Help: "With auto, hosts of Atlassian are Cloud."},
 			{Name: "attachments", Title: "Attachments", Default: "sync", Choices: []string{"sync", "ignore"}, Help: "Whether attached files become documents."},
 			acl.Setting(),
+			acl.RequiredGroupsSetting("The groups that may use Confluence, separated by commas: their IDs in Cloud, and their names in Data Center."),
 			{Name: "user_id", Title: "User IDs", Default: "email", Choices: []string{"email", "account"},
 				Help: "What identifies users in Granary: their email address, or their account ID (Cloud) or user name (Data Center)."},
 		},
@@ -39,6 +40,8 @@ type source struct {
 	api                                      *httpapi.Client
 	spaces                                   []string
 	cloud, attachments, permissions, byEmail bool
+	required                                 acl.RequiredGroups
+	warn                                     func(string)
 	users                                    sync.Map // principals, by what a response names a user
 }
 
@@ -52,8 +55,11 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		return nil, err
 	}
 	host := api.Base.Hostname()
-	s := &source{api: api, attachments: v["attachments"] == "sync", permissions: acl.IsSynced(v), byEmail: v["user_id"] == "email",
+	s := &source{api: api, attachments: v["attachments"] == "sync", permissions: acl.IsSynced(v), byEmail: v["user_id"] == "email", warn: cfg.Warn,
 		cloud: v["edition"] == "cloud" || v["edition"] == "auto" && (strings.HasSuffix(host, ".atlassian.net") || host == "api.atlassian.com")}
+	if s.required, err = acl.ParseRequiredGroups(v); err != nil {
+		return nil, err
+	}
 	for key := range strings.SplitSeq(v["spaces"], ",") {
 		if key = strings.TrimSpace(key); !spaceKey.MatchString(key) {
 			return nil, connector.SettingErrorf(connector.InvalidSetting, "spaces", "spaces must be keys separated by commas, such as HR,ENG; %.64q is no key", key)
@@ -127,7 +133,7 @@ func (s *source) Check(ctx context.Context) error {
 				"the account may not read the permissions of space "+key+"; make it an admin of the space, or set permissions to ignore")
 		}
 	}
-	return nil
+	return s.required.Check(func(id string) error { return s.get(ctx, s.membersPath(id), url.Values{"limit": {"1"}}, &struct{}{}) })
 }
 
 // Fetch implements connector.Connector. Pages are read in the storage format, because a rendered page would

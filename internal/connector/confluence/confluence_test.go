@@ -20,6 +20,7 @@ func TestConformance_K6(t *testing.T) {
 				{Setting: "url", Value: values["url"] + "/spaces/Docs", Want: connector.WrongAddress, Mentions: "base address"},
 				{Setting: "spaces", Value: "Docs, HR", Want: connector.WrongAddress, Mentions: `"HR"`},
 				{Setting: "username", Value: "viewer", Want: connector.MissingScope, Mentions: "admin of the space"},
+				{Setting: "required_groups", Value: "ops, typo", Want: connector.WrongAddress, Mentions: `"typo"`},
 			}}
 		}}.Run)
 	}
@@ -86,5 +87,47 @@ func TestThrottlingWithStatus403(t *testing.T) {
 	})
 	if err := c.Check(t.Context()); connector.KindOf(err) != connector.Throttled {
 		t.Error(err)
+	}
+}
+
+func TestItemsAreVerifiedWithoutTheSearchIndex_K6(t *testing.T) {
+	for _, edition := range []string{cloud, dataCenter} {
+		tree, network := ct.NewTree(), ct.Loopback(t)
+		parent := tree.Put(ct.Node{Parent: ct.SyncedID, Name: "HR", IsFolder: true, Readers: []string{"group:ops"}})
+		page := tree.Put(ct.Node{Parent: parent, Name: "Pay", IsFolder: true, Readers: []string{"user:u3@example.com"}})
+		attachment := "att" + tree.Put(ct.Node{Parent: page, Name: "bands.pdf"})
+		moved, deleted := tree.Put(ct.Node{Parent: ct.OtherID, Name: "moved"}), tree.Put(ct.Node{Parent: ct.SyncedID, Name: "deleted", Deleted: true})
+		values := ct.With(startFake(t, tree, edition), "user_id", "account", "required_groups", "staff")
+		verify := func(values connector.Values, network ct.Transport) (got string, err error) {
+			err = ct.Open(t, confluence.Type(), values, network).(connector.Verifier).Verify(t.Context(), []string{page, attachment, moved, deleted},
+				func(item connector.Item) error { got += fmt.Sprint(item.ID, item.Access.Allow); return nil })
+			return got, err
+		}
+		const readers = "[[group:ops group:staff user:u0] [group:staff] [user:u3] [group:ops]]"
+		if got, err := verify(values, network); got != page+readers+attachment+readers || err != nil {
+			t.Errorf("%s: %s, %v", edition, got, err)
+		}
+		if got, err := verify(ct.With(values, "attachments", "ignore"), network); got != page+readers || err != nil {
+			t.Errorf("%s without attachments: %s, %v", edition, got, err)
+		}
+		if _, err := verify(values, func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/"+attachment) {
+				return ct.Respond(r, http.StatusBadGateway, "")
+			}
+			return network(r)
+		}); err == nil {
+			t.Errorf("%s: a failed request counts as a deletion", edition)
+		}
+	}
+}
+
+func TestMembersWithoutAnEmailAddressAreReported_K6(t *testing.T) {
+	c, warnings := ct.OpenWithWarnings(t, confluence.Type(), startFake(t, ct.NewTree(), cloud), func(r *http.Request) (*http.Response, error) {
+		return ct.Respond(r, http.StatusOK, `{"results": [{"type": "known", "accountId": "a", "email": "a@example.com"},
+			{"type": "known", "accountId": "b", "email": ""}, {"type": "known", "accountId": "c", "accountType": "app"}]}`)
+	})
+	members, err := c.(connector.GroupReader).Members(t.Context(), "staff")
+	if got := warnings.String(); len(members) != 1 || err != nil || !strings.Contains(got, "1 of the 2 members") || !strings.Contains(got, "user_id") {
+		t.Error(members, err, got)
 	}
 }

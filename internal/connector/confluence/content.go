@@ -39,7 +39,7 @@ type place struct {
 // reader lists one space.
 type reader struct {
 	*source
-	key     string
+	key, id string // see [source.findSpace]
 	yield   func(connector.Item) error
 	readers acl.List // of the space
 	places  map[string]place
@@ -69,22 +69,26 @@ func (s *source) list(ctx context.Context, condition string, yield func(connecto
 		return "", err
 	}
 	for _, key := range s.spaces {
-		r := &reader{source: s, key: key, yield: yield, places: map[string]place{}, restrictions: map[string]*acl.List{}}
-		if err := r.listSpace(ctx, condition); err != nil {
+		r, err := s.newReader(ctx, key, yield)
+		if err == nil {
+			err = r.listSpace(ctx, condition)
+		}
+		if err != nil {
 			return "", err
 		}
 	}
 	return began.UTC().Format(time.RFC3339), s.checkLogin(ctx)
 }
 
+func (s *source) newReader(ctx context.Context, key string, yield func(connector.Item) error) (r *reader, err error) {
+	r = &reader{source: s, key: key, yield: yield, places: map[string]place{}, restrictions: map[string]*acl.List{}}
+	if r.id, err = s.findSpace(ctx, key); err == nil && s.permissions {
+		r.readers, err = acl.OrHidden(s.readSpacePermissions(ctx, r.id))
+	}
+	return r, err
+}
+
 func (r *reader) listSpace(ctx context.Context, condition string) error {
-	id, err := r.findSpace(ctx, r.key)
-	if err == nil && r.permissions {
-		r.readers, err = acl.OrHidden(r.readSpacePermissions(ctx, id))
-	}
-	if err != nil {
-		return err
-	}
 	for _, kind := range []string{"page", "blogpost"} {
 		path, query := searchPath, r.search("type = "+kind+condition)
 		if !r.cloud && condition == "" { // unlike a search, this listing is whole while the index is rebuilt
@@ -162,15 +166,20 @@ func (r *reader) yieldAttachment(ctx context.Context, c content) error {
 	return r.yieldItem(ctx, c, p, connector.Item{Path: filepaths.Join(p.path, c.Title), Ref: download, Size: c.Extensions.FileSize})
 }
 
-// yieldItem completes an item. A reader needs access to the space, and to the page and each of its ancestors.
+// yieldItem completes an item.
 func (r *reader) yieldItem(ctx context.Context, c content, p place, item connector.Item) error {
 	item.ID, item.Modified, item.Fingerprint = c.ID, c.Version.When, strconv.Itoa(c.Version.Number)
 	if c.Links.WebUI != "" {
 		item.Link = r.api.Base.String() + c.Links.WebUI
 	}
+	return r.yieldWithAccess(ctx, item, p.lineage)
+}
+
+// yieldWithAccess sets an item's permissions. A reader needs access to the site, the space, the page and each of its ancestors.
+func (r *reader) yieldWithAccess(ctx context.Context, item connector.Item, lineage []string) error {
 	if r.permissions {
-		lists := []acl.List{r.readers}
-		for _, id := range p.lineage {
+		lists := r.required.Restrict(r.readers)
+		for _, id := range lineage {
 			readers, err := r.restrictionOf(ctx, id)
 			if err != nil {
 				return err

@@ -139,6 +139,17 @@ func (f *fake) answerCloud(r *http.Request, path string) any {
 		return ct.Object{"results": results, "_links": ct.Object{"next": r.URL.Path + "?cursor=" + next}}
 	case strings.HasPrefix(path, "/api/v2/pages/") && r.FormValue("body-format") == "storage":
 		return f.body(parts[4])
+	case strings.HasPrefix(path, "/api/v2/pages/") && strings.HasSuffix(path, "/ancestors"):
+		n, _ := f.tree.Get(parts[4])
+		return ct.Object{"results": f.content(n, "")["ancestors"]}
+	case strings.HasPrefix(path, "/api/v2/pages/"), strings.HasPrefix(path, "/api/v2/attachments/"):
+		switch n, ok := f.tree.Get(strings.TrimPrefix(parts[4], "att")); {
+		case !ok || kind(n)+"s" != parts[3]:
+		case kind(n) == "attachment":
+			return ct.Object{"id": parts[4], "status": "current", "title": n.Name, "pageId": n.Parent}
+		default:
+			return ct.Object{"id": n.ID, "status": "current", "title": n.Name, "spaceId": f.tree.Lineage(n.ID)[1].ID}
+		}
 	case strings.HasSuffix(path, "/membersByGroupId"):
 		return f.members(r, parts[4])
 	}
@@ -170,6 +181,12 @@ func (f *fake) answerDataCenter(r *http.Request, path string) any {
 		return ct.Object{"email": parts[5] + "@example.com"}
 	case strings.HasPrefix(path, "/rest/api/content/") && r.FormValue("expand") == "body.storage":
 		return f.body(parts[4])
+	case strings.HasPrefix(path, "/rest/api/content/"):
+		if n, ok := f.tree.Get(strings.TrimPrefix(parts[4], "att")); ok {
+			c := f.content(n, "")
+			c["space"] = ct.Object{"key": f.tree.Lineage(n.ID)[1].Name}
+			return c
+		}
 	case strings.HasSuffix(path, "/member"):
 		return f.members(r, parts[4])
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -14,7 +15,7 @@ import (
 )
 
 // user has an AccountID in Cloud, and a Username or UserKey in Data Center.
-type user struct{ Type, AccountID, Username, UserKey, Email string }
+type user struct{ Type, AccountID, AccountType, Username, UserKey, Email string }
 
 // group has an ID only in Cloud.
 type group struct{ ID, Name string }
@@ -217,18 +218,33 @@ func (s *source) findUser(ctx context.Context, u user) (_ string, err error) {
 	return acl.User(u.Email), err
 }
 
-// Members implements connector.GroupReader.
-func (s *source) Members(ctx context.Context, id string) ([]string, error) {
-	path := "/rest/api/group/" + url.PathEscape(id) + "/member"
+func (s *source) membersPath(group string) string {
+	path := "/rest/api/group/" + url.PathEscape(group) + "/member"
 	if s.cloud {
 		path += "sByGroupId"
 	}
+	return path
+}
+
+// Members implements connector.GroupReader.
+func (s *source) Members(ctx context.Context, id string) ([]string, error) {
 	var members acl.List
-	err := each(ctx, s, path, url.Values{"limit": {"200"}}, func(u user) error { return s.addUsers(ctx, &members, u) })
+	seen := map[user]bool{}
+	err := each(ctx, s, s.membersPath(id), url.Values{"limit": {"200"}}, func(u user) error {
+		if seen[u] || s.byEmail && u.AccountType == "app" && u.Email == "" { // apps have no email address, and do not sign in
+			return nil
+		}
+		seen[u] = true
+		return s.addUsers(ctx, &members, u)
+	})
 	if httpapi.IsNotFound(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
+	}
+	if n := members.Unmapped(); n > 0 && s.byEmail {
+		s.warn(fmt.Sprintf("Confluence hides the email addresses of %d of the %d members of group %.100q, so they find nothing; "+
+			"make their addresses visible, or set user_id to account", n, len(seen), id))
 	}
 	return members.Principals(), nil
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -37,12 +38,26 @@ func Loopback(t testing.TB) Transport {
 // Open makes a connector that retries without waiting.
 func Open(t testing.TB, typ connector.Type, values connector.Values, transport Transport) connector.Connector {
 	t.Helper()
-	c, err := typ.Open(connector.Config{Values: values, Client: &http.Client{Transport: transport},
+	c, _ := OpenWithWarnings(t, typ, values, transport)
+	return c
+}
+
+// OpenWithWarnings is [Open] that also collects the connector's warnings, one on each line.
+func OpenWithWarnings(t testing.TB, typ connector.Type, values connector.Values, transport Transport) (connector.Connector, *strings.Builder) {
+	t.Helper()
+	var mu sync.Mutex
+	warnings := &strings.Builder{}
+	warn := func(message string) {
+		mu.Lock()
+		defer mu.Unlock()
+		warnings.WriteString(message + "\n")
+	}
+	c, err := typ.Open(connector.Config{Values: values, Client: &http.Client{Transport: transport}, Warn: warn,
 		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c
+	return c, warnings
 }
 
 // With returns a copy of values in which pairs of names and values are set.

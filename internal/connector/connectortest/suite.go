@@ -57,6 +57,7 @@ func (s Suite) Run(t *testing.T) {
 	server := s.start(t, tree)
 	t.Run("CheckSaysWhatToFix", func(t *testing.T) { s.testCheck(t, server) })
 	t.Run("RetryAfterIsObeyed", func(t *testing.T) { s.testThrottling(t, server) })
+	t.Run("AThrottledListingContinuesWhereItStopped", func(t *testing.T) { s.testQuota(t, server) })
 	t.Run("CredentialsStayWithTheirHost", func(t *testing.T) { s.testRedirects(t, server) })
 	t.Run("AChangedFolderChangesItsFiles", func(t *testing.T) { s.testFolderChanges(t, tree, server) })
 	t.Run("OnlyChangedItemsAreFetched", func(t *testing.T) { s.testFetches(t, tree, server) })
@@ -123,14 +124,34 @@ func (s Suite) testThrottling(t *testing.T, server Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	retryAfter = "7"
-	if items := List(t, c); len(items) != 1 || waited != 7*time.Second {
+	retryAfter = "315" // SharePoint asks for minutes
+	if items := List(t, c); len(items) != 1 || waited != 315*time.Second {
 		t.Errorf("listed %d items after waiting %v", len(items), waited)
 	}
 	retryAfter = "3600"
 	_, err = c.List(t.Context(), func(connector.Item) error { return nil })
 	if e, ok := errors.AsType[*connector.Error](err); !ok || e.Kind != connector.Throttled || e.RetryAfter != time.Hour {
 		t.Errorf("a long wait is not left to the caller: %#v", err)
+	}
+}
+
+// testQuota allows one request a minute, and sends no Retry-After.
+func (s Suite) testQuota(t *testing.T, server Server) {
+	network, sinceLast := Loopback(t), time.Minute
+	c, err := s.Type.Open(connector.Config{Values: server.Values,
+		Sleep: func(_ context.Context, d time.Duration) error { sinceLast += d; return nil },
+		Client: &http.Client{Transport: Transport(func(req *http.Request) (*http.Response, error) {
+			if sinceLast < time.Minute {
+				return Respond(req, http.StatusTooManyRequests, "")
+			}
+			sinceLast = 0
+			return network(req)
+		})}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if items := List(t, c); len(items) != 1 {
+		t.Errorf("listed %d items", len(items))
 	}
 }
 

@@ -21,12 +21,16 @@ import (
 const docx = "application/vnd.openxmlformats-officedocument.wordprocessingml.document"
 
 // fake is Google Drive, the directory and the token endpoint, as their documentation describes them. A file
-// without an extension is a Google document. Nodes with even ids are deleted into the trash.
+// without an extension is a Google document. Nodes with even ids are deleted into the trash. A folder named
+// "limited" has limited access.
 type fake struct {
 	tree    *ct.Tree
 	key     *rsa.PrivateKey
 	driveID string // set for a shared drive
 }
+
+// foreignDrive is a shared drive of which the account is no member.
+const foreignDrive = "foreign"
 
 func keyFile(key *rsa.PrivateKey, address string) string {
 	file, _ := json.Marshal(ct.Object{"type": "service_account", "client_email": "sync@project.example", "private_key_id": "1", "token_uri": address + "/token",
@@ -71,6 +75,8 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 		f.serveDirectory(w, r)
 	case f.driveID != "" && r.FormValue("supportsAllDrives") != "true" && !strings.HasSuffix(path, "/export"):
 		fail(w, http.StatusNotFound, "notFound")
+	case r.FormValue("driveId") == foreignDrive:
+		fail(w, http.StatusForbidden, "teamDriveMembershipRequired")
 	case path == "changes/startPageToken":
 		ct.WriteJSON(w, http.StatusOK, ct.Object{"kind": "drive#startPageToken", "startPageToken": fmt.Sprint(f.tree.Revision())})
 	case path == "changes":
@@ -84,6 +90,9 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 
 // hides reports whether a list leaves out the shared drive, as it does by default.
 func (f *fake) hides(r *http.Request) bool {
+	if f.driveID == foreignDrive { // its changes are not in the account's own log
+		return r.FormValue("includeItemsFromAllDrives") != "true" || strings.HasSuffix(r.URL.Path, "/changes")
+	}
 	return f.driveID != "" && (r.FormValue("includeItemsFromAllDrives") != "true" || r.FormValue("driveId") != f.driveID)
 }
 
@@ -99,6 +108,7 @@ func (f *fake) file(n ct.Node) ct.Object {
 	default:
 		file["mimeType"], file["md5Checksum"], file["size"] = "text/plain", fmt.Sprint(n.Edited), "1"
 	}
+	file["capabilities"] = ct.Object{"canListChildren": n.IsFolder && n.Name != "limited", "canReadDrive": f.driveID != "" && f.driveID != foreignDrive}
 	if n.Parent != "" {
 		file["parents"] = []string{n.Parent}
 	}
@@ -145,7 +155,8 @@ func writeList(w http.ResponseWriter, kind, name string, page []ct.Object, next 
 
 func (f *fake) serveChildren(w http.ResponseWriter, r *http.Request) {
 	nodes, next := ct.PageAfter(slices.DeleteFunc(f.tree.Nodes(), func(n ct.Node) bool {
-		return f.hides(r) || r.FormValue("q") != "'"+n.Parent+"' in parents and trashed = false"
+		parent, _ := f.tree.Get(n.Parent)
+		return f.hides(r) || parent.Name == "limited" || r.FormValue("q") != "'"+n.Parent+"' in parents and trashed = false"
 	}), r.FormValue("pageToken"))
 	var files []ct.Object
 	for _, n := range nodes {

@@ -3,6 +3,7 @@ package gdrive
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -18,7 +19,7 @@ const (
 	nativePrefix = "application/vnd.google-apps."
 	folderType   = nativePrefix + "folder"
 	maxDepth     = 128 // Drive allows 100
-	fileFields   = "id,name,mimeType,parents,driveId,trashed,size,md5Checksum,modifiedTime,webViewLink,hasAugmentedPermissions"
+	fileFields   = "id,name,mimeType,parents,driveId,trashed,size,md5Checksum,modifiedTime,webViewLink,hasAugmentedPermissions,capabilities(canListChildren,canReadDrive)"
 )
 
 type file struct {
@@ -29,6 +30,18 @@ type file struct {
 	Trashed                                               bool
 	HasAugmentedPermissions                               *bool // only in shared drives
 	Permissions                                           []permission
+	Capabilities                                          struct{ CanListChildren, CanReadDrive *bool }
+}
+
+// isClosed reports whether a folder has limited access that excludes the account. Google lists it as empty.
+func (f file) isClosed() bool {
+	return f.Capabilities.CanListChildren != nil && !*f.Capabilities.CanListChildren
+}
+
+// isInForeignDrive reports whether a file is in a shared drive of which the account is no member. Google refuses
+// requests that name such a drive, and so its change log.
+func (f file) isInForeignDrive() bool {
+	return f.DriveID != "" && f.Capabilities.CanReadDrive != nil && !*f.Capabilities.CanReadDrive
 }
 
 func (f file) parent() string {
@@ -87,7 +100,7 @@ func (s *source) getFile(ctx context.Context, id string) (f file, err error) {
 // query adds the parameters without which shared drives are left out.
 func (r *reader) query(values url.Values) url.Values {
 	values.Set("supportsAllDrives", "true")
-	if r.root.DriveID != "" {
+	if r.root.DriveID != "" && !r.root.isInForeignDrive() {
 		values.Set("driveId", r.root.DriveID)
 	}
 	return values
@@ -107,20 +120,27 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 	if err != nil {
 		return "", err
 	}
+	token, err := r.startToken(ctx)
+	if err != nil {
+		return "", err
+	}
+	if err := r.walk(ctx, r.root, ""); err != nil {
+		return "", err
+	}
+	if _, _, err := r.replay(ctx, token); err != nil || r.root.isInForeignDrive() { // the account's own log may miss changes there
+		return "", err
+	}
+	return r.root.ID + " " + token, nil
+}
+
+// startToken returns the current position in the change log.
+func (r *reader) startToken(ctx context.Context) (string, error) {
 	var start struct{ StartPageToken string }
-	if err := s.drive.JSON(ctx, httpapi.Request{URL: "/changes/startPageToken", Query: r.query(url.Values{})}, &start); err != nil {
-		return "", err
+	err := r.drive.JSON(ctx, httpapi.Request{URL: "/changes/startPageToken", Query: r.query(url.Values{})}, &start)
+	if err == nil && start.StartPageToken == "" {
+		err = httpapi.Malformed(nil)
 	}
-	if start.StartPageToken == "" {
-		return "", httpapi.Malformed(nil)
-	}
-	if err := r.walk(ctx, r.root.ID, ""); err != nil {
-		return "", err
-	}
-	if _, _, err := r.replay(ctx, start.StartPageToken); err != nil {
-		return "", err
-	}
-	return r.root.ID + " " + start.StartPageToken, nil
+	return start.StartPageToken, err
 }
 
 // Changes implements connector.ChangeLister.
@@ -133,6 +153,9 @@ func (s *source) Changes(ctx context.Context, cursor string, yield func(connecto
 	if !sameFolder {
 		return "", connector.Errorf(connector.CursorExpired, "the cursor is of another folder")
 	}
+	if r.root.isInForeignDrive() || r.root.isClosed() {
+		return "", connector.Errorf(connector.CursorExpired, "the account has lost access to the drive or the folder")
+	}
 	token, complete, err := r.replay(ctx, token)
 	switch status := httpapi.StatusOf(err); {
 	case status == http.StatusBadRequest, status == http.StatusNotFound, status == http.StatusGone:
@@ -140,7 +163,7 @@ func (s *source) Changes(ctx context.Context, cursor string, yield func(connecto
 	case err != nil:
 		return "", err
 	case !complete:
-		return "", connector.Errorf(connector.CursorExpired, "a folder may have left, or the drive's members have changed")
+		return "", connector.Errorf(connector.CursorExpired, "a folder may have left or been closed, or the drive's members have changed")
 	}
 	return r.root.ID + " " + token, nil
 }
@@ -152,13 +175,17 @@ type fileList struct {
 }
 
 // walk reports the files below a folder.
-func (r *reader) walk(ctx context.Context, id, path string) error {
+func (r *reader) walk(ctx context.Context, folder file, path string) error {
+	if folder.isClosed() {
+		r.warn(fmt.Sprintf("the folder %.200q has limited access, so its files are left out; to sync them, share it with the account", cmp.Or(path, folder.Name)))
+		return nil
+	}
 	if strings.Count(path, "/") > maxDepth {
 		return connector.Errorf(connector.Unavailable, "folders were moved during the listing")
 	}
-	query := r.query(url.Values{"q": {"'" + id + "' in parents and trashed = false"}, "pageSize": {"1000"}, "includeItemsFromAllDrives": {"true"},
+	query := r.query(url.Values{"q": {"'" + folder.ID + "' in parents and trashed = false"}, "pageSize": {"1000"}, "includeItemsFromAllDrives": {"true"},
 		"fields": {"kind,nextPageToken,incompleteSearch,files(" + r.fields() + ")"}})
-	if r.root.DriveID != "" {
+	if query.Has("driveId") {
 		query.Set("corpora", "drive")
 	}
 	var folders []file // walked last, because page tokens expire
@@ -177,7 +204,7 @@ func (r *reader) walk(ctx context.Context, id, path string) error {
 	})
 	for _, f := range folders {
 		if err == nil && !filepaths.SkipsFolder(f.Name) {
-			err = r.walk(ctx, f.ID, filepaths.Join(path, f.Name))
+			err = r.walk(ctx, f, filepaths.Join(path, f.Name))
 		}
 	}
 	return err
@@ -255,7 +282,7 @@ func (r *reader) applyChange(ctx context.Context, id string, f *file) (complete 
 	case f.MimeType != folderType:
 		return true, r.yield(connector.Item{ID: id, Deleted: true})
 	case inside && !filepaths.SkipsFolder(f.Name):
-		return true, r.walk(ctx, id, filepaths.Join(folder, f.Name))
+		return !f.isClosed(), r.walk(ctx, *f, filepaths.Join(folder, f.Name))
 	}
 	return false, nil
 }

@@ -39,6 +39,7 @@ type source struct {
 	drive, directory *httpapi.Client
 	folder           string
 	permissions      bool
+	warn             func(string)
 }
 
 // folderID matches an id, alone or in a link.
@@ -54,7 +55,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &source{folder: match[1], permissions: acl.IsSynced(v)}
+	s := &source{folder: match[1], permissions: acl.IsSynced(v), warn: cfg.Warn}
 	if s.drive, err = key.newClient(cfg, strings.TrimRight(v["api_url"], "/")+"/drive/v3", v["username"], driveScope); err != nil {
 		return nil, err
 	}
@@ -85,7 +86,13 @@ func classify(e *connector.Error, _ *http.Response, body []byte) {
 // Check implements connector.Connector.
 func (s *source) Check(ctx context.Context) error {
 	r, err := s.newReader(ctx, nil)
-	if err != nil || !s.permissions {
+	if err != nil {
+		return err
+	}
+	if r.root.isClosed() {
+		return connector.SettingErrorf(connector.MissingScope, "folder", "the folder has limited access; share the folder itself with the account")
+	}
+	if _, err := r.startToken(ctx); err != nil || !s.permissions {
 		return err
 	}
 	if _, err := s.readPermissions(ctx, r.root.ID); err != nil {

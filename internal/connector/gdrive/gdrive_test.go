@@ -13,7 +13,7 @@ import (
 )
 
 func TestConformance_K6(t *testing.T) {
-	for name, driveID := range map[string]string{"MyDrive": "", "SharedDrive": ct.RootID} {
+	for name, driveID := range map[string]string{"MyDrive": "", "SharedDrive": ct.RootID, "FolderInAForeignDrive": foreignDrive} {
 		t.Run(name, ct.Suite{Type: gdrive.Type(), Inheritance: ct.Add, Start: func(t *testing.T, tree *ct.Tree) ct.Server {
 			values := startFake(t, tree, driveID)
 			return ct.Server{Values: values, Mistakes: []ct.Mistake{
@@ -89,5 +89,26 @@ func TestOnlyKeysOfServiceAccountsAreAccepted(t *testing.T) {
 	key := strings.Replace(keyFile(ct.NewKey(t), "http://127.0.0.1"), "service_account", "external_account", 1)
 	if _, err := gdrive.Type().Open(connector.Config{Values: connector.Values{"folder": "root", "service_account_key": key}}); connector.KindOf(err) != connector.InvalidSetting {
 		t.Error(err)
+	}
+}
+
+func TestAFolderWithLimitedAccessIsNamedAndItsFilesLeave_K6(t *testing.T) {
+	tree := ct.NewTree()
+	folder, _ := tree.Get(tree.Put(ct.Node{Parent: ct.SyncedID, Name: "open", IsFolder: true}))
+	tree.Put(ct.Node{Parent: folder.ID, Name: "pay.txt"})
+	values, network, ignore := startFake(t, tree, ""), ct.Loopback(t), func(connector.Item) error { return nil }
+	c, warnings := ct.OpenWithWarnings(t, gdrive.Type(), values, network)
+	cursor, _ := c.List(t.Context(), ignore)
+	folder.Name = "limited"
+	tree.Put(folder)
+	if _, err := c.(connector.ChangeLister).Changes(t.Context(), cursor, ignore); connector.KindOf(err) != connector.CursorExpired {
+		t.Errorf("the changes keep the folder's files: %v", err)
+	}
+	warnings.Reset()
+	if items := ct.List(t, c); len(items) != 1 || !strings.Contains(warnings.String(), `"limited"`) {
+		t.Error(items, warnings)
+	}
+	if err := ct.Open(t, gdrive.Type(), ct.With(values, "folder", folder.ID), network).Check(t.Context()); connector.KindOf(err) != connector.MissingScope {
+		t.Errorf("checking the folder itself: %v", err)
 	}
 }

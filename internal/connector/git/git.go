@@ -2,13 +2,14 @@
 // its fingerprint is its blob's hash, and the cursor is the commit.
 //
 // Nothing is written to disk, where it would not be encrypted. If the server supports partial clones, a
-// listing downloads only the commit's trees, and each fetch one blob. Otherwise the commit's files are held
-// in memory during the run.
+// listing downloads only the commit's trees, and fetches download blobs in batches. Otherwise the commit's
+// files are held in memory during the run.
 package git
 
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -50,13 +51,14 @@ func Type() connector.Type {
 type source struct {
 	remote               remote
 	branch, folder, link string
+	willFetch            func(connector.Item) bool
 	listed               atomic.Pointer[snapshot]
 }
 
 // snapshot is what a listing has downloaded.
 type snapshot struct {
-	head    head
 	objects objects
+	blobs   *blobLoader // for those that objects lacks
 }
 
 func open(cfg connector.Config) (connector.Connector, error) {
@@ -71,11 +73,17 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	if v["token"] != "" {
 		api.Authorize = httpapi.Basic(v["username"], v["token"])
 	}
-	api.Classify = classify
-	return &source{remote: remote{api}, branch: v["branch"], folder: strings.Trim(path.Clean("/"+v["folder"]), "/"), link: strings.TrimRight(v["link_url"], "/")}, nil
+	api.Classify = func(e *connector.Error, resp *http.Response, _ []byte) { classify(e, resp, api.Base) }
+	return &source{remote: remote{api}, willFetch: cfg.WillFetch,
+		branch: v["branch"], folder: strings.Trim(path.Clean("/"+v["folder"]), "/"), link: strings.TrimRight(v["link_url"], "/")}, nil
 }
 
-func classify(e *connector.Error, resp *http.Response, _ []byte) {
+func classify(e *connector.Error, resp *http.Response, base *url.URL) {
+	if at := resp.Request.URL; !httpapi.SameOrigin(at, base) && e.Kind != connector.Throttled && e.Kind != connector.Unavailable {
+		e.Kind, e.Setting = connector.WrongAddress, "url"
+		e.Message = fmt.Sprintf("the server redirects to %.200s, which is not sent the token; if the repository has moved there, set url to its new address", at.Scheme+"://"+at.Host)
+		return
+	}
 	switch resp.StatusCode {
 	case http.StatusUnauthorized:
 		e.Setting, e.Message = "token", "the server rejected the credentials, or needs some; check token and username"
@@ -118,24 +126,37 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 	if err != nil {
 		return "", err
 	}
-	s.listed.Store(&snapshot{h, objs})
+	blobs := newBlobLoader(h.fetchBlobs)
+	if err := s.walk(ctx, h, objs, root, func(item connector.Item) error {
+		if h.partial && s.willFetch(item) {
+			blobs.expect(plumbing.NewHash(item.Fingerprint))
+		}
+		return nil
+	}); err != nil {
+		return "", err
+	}
+	s.listed.Store(&snapshot{objs, blobs})
+	if err := s.walk(ctx, h, objs, root, yield); err != nil {
+		return "", err
+	}
+	return h.commit.String(), nil
+}
+
+// walk calls yield for the files below a tree.
+func (s *source) walk(ctx context.Context, h head, objs objects, root plumbing.Hash, yield func(connector.Item) error) error {
 	link, budget := s.linkPrefix(h), maxEntries
-	err = objs.walk(ctx, root, "", &budget, func(name string, blob plumbing.Hash) error {
+	return objs.walk(ctx, root, "", &budget, func(name string, blob plumbing.Hash) error {
 		item := connector.Item{ID: filepaths.ID(path.Join(s.folder, name)), Path: filepaths.Display(name), Fingerprint: blob.String(), Size: int64(len(objs[blob]))}
 		if link != "" {
 			item.Link = link + filepaths.Escape(name)
 		}
 		return yield(item)
 	})
-	if err != nil {
-		return "", err
-	}
-	return h.commit.String(), nil
 }
 
 // download returns the objects of a commit, and the tree of the synced folder.
 func (s *source) download(ctx context.Context, h head) (objects, plumbing.Hash, error) {
-	objs, err := s.remote.fetchCommit(ctx, h)
+	objs, err := h.fetchCommit(ctx)
 	if err != nil {
 		return nil, plumbing.ZeroHash, err
 	}
@@ -178,12 +199,9 @@ func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser,
 	}
 	content, ok := listed.objects[blob]
 	if !ok {
-		objs, err := s.remote.fetchBlob(ctx, blob)
-		if err != nil {
+		var err error
+		if content, err = listed.blobs.load(ctx, blob); err != nil {
 			return nil, err
-		}
-		if content, ok = objs[blob]; !ok {
-			return nil, httpapi.Malformed(nil)
 		}
 	}
 	if bytes.HasPrefix(content, []byte("version https://git-lfs.github.com/spec/")) {

@@ -29,12 +29,16 @@ type head struct {
 	name    string
 	tip     plumbing.Hash // the commit, or its annotated tag
 	commit  plumbing.Hash
-	partial bool // the server can leave out blobs, and send them one by one
+	partial bool // the server can leave out blobs, and send them on request
+	// from is where the refs came from. Hosts redirect only that request, and expect the others at the new address.
+	from remote
+	// capabilities are those that every request asks for.
+	capabilities string
 }
 
 // resolve finds a branch or tag, or the default branch for "".
 func (r remote) resolve(ctx context.Context, name string) (head, error) {
-	data, err := r.api.Read(ctx, httpapi.Request{URL: "/info/refs", Query: url.Values{"service": {"git-upload-pack"}}})
+	data, final, err := r.api.ReadWithURL(ctx, httpapi.Request{URL: "/info/refs", Query: url.Values{"service": {"git-upload-pack"}}})
 	if err != nil {
 		return head{}, err
 	}
@@ -45,7 +49,8 @@ func (r remote) resolve(ctx context.Context, name string) (head, error) {
 	if err := refs.Decode(bytes.NewReader(data)); err != nil && !errors.Is(err, packp.ErrEmptyAdvRefs) {
 		return head{}, httpapi.Malformed(err)
 	}
-	h := head{name: name, partial: refs.Capabilities.Supports(capability.Filter) && refs.Capabilities.Supports(capability.AllowReachableSHA1InWant)}
+	h := head{name: name, partial: refs.Capabilities.Supports(capability.Filter) && refs.Capabilities.Supports(capability.AllowReachableSHA1InWant),
+		from: r.movedTo(final), capabilities: chooseCapabilities(refs.Capabilities)}
 	if name == "" && refs.Head != nil {
 		h.name, h.tip = "HEAD", *refs.Head
 		for _, symref := range refs.Capabilities.Get(capability.SymRef) {
@@ -66,20 +71,51 @@ func (r remote) resolve(ctx context.Context, name string) (head, error) {
 	return h, nil
 }
 
-// fetchCommit downloads a commit without its history and, if the server can, without its blobs.
-func (r remote) fetchCommit(ctx context.Context, h head) (objects, error) {
-	if h.partial {
-		return r.uploadPack(ctx, fmt.Sprintf("want %s side-band-64k ofs-delta shallow filter\n", h.tip), "deepen 1\n", "filter blob:none\n")
+// movedTo returns the remote whose refs are at an address.
+func (r remote) movedTo(refs *url.URL) remote {
+	path, ok := strings.CutSuffix(refs.EscapedPath(), "/info/refs")
+	base, err := url.Parse(refs.Scheme + "://" + refs.Host + path)
+	if !ok || err != nil {
+		return r
 	}
-	return r.uploadPack(ctx, fmt.Sprintf("want %s side-band-64k ofs-delta shallow\n", h.tip), "deepen 1\n")
+	return remote{r.api.Rebase(base)}
 }
 
-func (r remote) fetchBlob(ctx context.Context, blob plumbing.Hash) (objects, error) {
-	return r.uploadPack(ctx, fmt.Sprintf("want %s side-band-64k\n", blob))
+// chooseCapabilities picks from what the server offers. multi_ack changes nothing in a fetch without "have"
+// lines, but Azure Repos refuses a client that does not ask for it.
+func chooseCapabilities(offered *capability.List) string {
+	chosen := "side-band-64k"
+	if offered.Supports(capability.OFSDelta) {
+		chosen += " ofs-delta"
+	}
+	if offered.Supports(capability.MultiACKDetailed) {
+		return chosen + " multi_ack_detailed"
+	} else if offered.Supports(capability.MultiACK) {
+		return chosen + " multi_ack"
+	}
+	return chosen
+}
+
+// fetchCommit downloads the commit without its history and, if the server can, without its blobs.
+func (h head) fetchCommit(ctx context.Context) (objects, error) {
+	want := fmt.Sprintf("want %s %s shallow", h.tip, h.capabilities)
+	if h.partial {
+		return h.from.uploadPack(ctx, maxUnpackedBytes, want+" filter\n", "deepen 1\n", "filter blob:none\n")
+	}
+	return h.from.uploadPack(ctx, maxUnpackedBytes, want+"\n", "deepen 1\n")
+}
+
+// fetchBlobs downloads at least one blob, within a memory budget.
+func (h head) fetchBlobs(ctx context.Context, blobs []plumbing.Hash, budget int64) (objects, error) {
+	lines := []string{fmt.Sprintf("want %s %s\n", blobs[0], h.capabilities)}
+	for _, blob := range blobs[1:] {
+		lines = append(lines, fmt.Sprintf("want %s\n", blob))
+	}
+	return h.from.uploadPack(ctx, budget, lines...)
 }
 
 // uploadPack sends the lines of a request, and unpacks the response.
-func (r remote) uploadPack(ctx context.Context, lines ...string) (objects, error) {
+func (r remote) uploadPack(ctx context.Context, budget int64, lines ...string) (objects, error) {
 	var request bytes.Buffer
 	if err := pktline.NewEncoder(&request).EncodeString(append(lines, pktline.FlushString, "done\n")...); err != nil {
 		return nil, err
@@ -95,7 +131,7 @@ func (r remote) uploadPack(ctx context.Context, lines ...string) (objects, error
 			return nil, packError(ctx, preamble.Err())
 		}
 	}
-	objs, err := unpack(sideband.NewDemuxer(sideband.Sideband64k, body), maxUnpackedBytes)
+	objs, err := unpack(sideband.NewDemuxer(sideband.Sideband64k, body), budget)
 	if err != nil {
 		return nil, packError(ctx, err)
 	}

@@ -47,6 +47,8 @@ func TestInvalidSettingsAreNamedAndNotQuoted(t *testing.T) {
 		{"s3", "bucket", connector.Values{"url": "https://127.0.0.1", "bucket": "s3://files"}},
 		{"s3", "addressing", connector.Values{"url": "https://127.0.0.1", "bucket": "files", "addressing": "dns"}},
 		{"sharepoint", "certificate", connector.Values{"url": "https://127.0.0.1", "directory_id": "a", "client_id": "b", "certificate": "hunter2"}},
+		{"confluence", "required_groups", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": "HR", "required_groups": "a", "permissions": "ignore"}},
+		{"confluence", "required_groups", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": "HR", "required_groups": " , "}},
 		{"gdrive", "folder", connector.Values{"folder": "a' or name contains '", "service_account_key": "hunter2"}},
 		{"confluence", "spaces", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": `HR" or space != "`}},
 	} {

@@ -3,6 +3,7 @@ package sharepoint
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ type driveItem struct {
 	ParentReference              struct{ ID string }
 	File                         *struct{ Hashes struct{ QuickXorHash string } }
 	Root, Deleted, Shared        *struct{}
+	Publication                  publication
 	SharedChanged                string `json:"@microsoft.graph.sharedChanged"`
 }
 
@@ -43,7 +45,9 @@ type reader struct {
 	folders map[string]*folder
 	// marksSharing is set once the feed has proved that it marks items with their own permissions. Until
 	// then, permissions are read for each file.
-	marksSharing bool
+	marksSharing     bool
+	unpublished      int // files without a published version
+	firstUnpublished string
 }
 
 func (s *source) newReader(ctx context.Context) (*reader, error) {
@@ -58,11 +62,11 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 	if err != nil {
 		return "", err
 	}
-	link, err := r.follow(ctx, r.at.drive+"/root/delta?token=latest", func(driveItem) error { return nil })
+	link, err := r.follow(ctx, r.at.drive+"/root/delta?token=latest&"+selectPublication, func(driveItem) error { return nil })
 	if err != nil {
 		return "", err
 	}
-	_, err = r.follow(ctx, r.at.drive+"/root/delta", func(d driveItem) error {
+	_, err = r.follow(ctx, r.at.drive+"/root/delta?"+selectPublication, func(d driveItem) error {
 		switch {
 		case d.Deleted != nil:
 			delete(r.folders, d.ID)
@@ -79,7 +83,18 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 	} else if err != nil {
 		return "", err
 	}
-	return r.at.folderID + " " + link, nil
+	return r.finish(link), nil
+}
+
+// cursorPrefix has a version, because the delta links of earlier releases do not report drafts.
+func (r *reader) cursorPrefix() string { return "2:" + r.at.folderID + " " }
+
+// finish reports what the pass has left out, and returns the cursor for a delta link.
+func (r *reader) finish(link string) string {
+	if r.unpublished > 0 {
+		r.warn(fmt.Sprintf("files that have only drafts are left out: %d, such as %.200q; see the setting drafts", r.unpublished, r.firstUnpublished))
+	}
+	return r.cursorPrefix() + link
 }
 
 // Changes implements connector.ChangeLister. The feed does not report what is in a folder that was renamed,
@@ -89,9 +104,9 @@ func (s *source) Changes(ctx context.Context, cursor string, yield func(connecto
 	if err != nil {
 		return "", err
 	}
-	link, sameFolder := strings.CutPrefix(cursor, r.at.folderID+" ")
+	link, sameFolder := strings.CutPrefix(cursor, r.cursorPrefix())
 	if !sameFolder {
-		return "", connector.Errorf(connector.CursorExpired, "the cursor is of another folder")
+		return "", connector.Errorf(connector.CursorExpired, "the cursor is of another folder or release")
 	}
 	link, err = r.follow(ctx, link, func(d driveItem) error {
 		switch {
@@ -107,7 +122,7 @@ func (s *source) Changes(ctx context.Context, cursor string, yield func(connecto
 	if err != nil {
 		return "", err
 	}
-	return r.at.folderID + " " + link, nil
+	return r.finish(link), nil
 }
 
 // follow reads the feed from a link to its end, and returns the delta link.
@@ -147,7 +162,7 @@ func (r *reader) inherits(d driveItem) bool {
 	return r.marksSharing && d.Shared == nil && d.Root == nil
 }
 
-// yieldFile reports a file, or its deletion if it is outside the synced folder or skipped.
+// yieldFile reports a file, or its deletion if it is outside the synced folder, skipped or unpublished.
 func (r *reader) yieldFile(ctx context.Context, d driveItem, yield func(connector.Item) error) error {
 	path, inside, err := r.folderPath(ctx, d.ParentReference.ID, 0)
 	if err != nil {
@@ -158,12 +173,18 @@ func (r *reader) yieldFile(ctx context.Context, d driveItem, yield func(connecto
 	}
 	item := connector.Item{ID: d.ID, Path: path, Fingerprint: cmp.Or(d.File.Hashes.QuickXorHash, d.CTag, d.ETag),
 		Modified: d.LastModifiedDateTime, Size: d.Size, Link: d.WebURL}
+	if published, err := r.usePublished(ctx, &item, d.Publication); err != nil {
+		return err
+	} else if !published {
+		r.unpublished, r.firstUnpublished = r.unpublished+1, cmp.Or(r.firstUnpublished, path)
+		return yield(connector.Item{ID: d.ID, Deleted: true})
+	}
 	if r.permissions {
 		readers, err := r.readersOf(ctx, d.ID, &folder{parent: d.ParentReference.ID, inherits: r.inherits(d)}, 0)
 		if err != nil {
 			return err
 		}
-		acl.Apply(&item, readers)
+		acl.Apply(&item, r.required.Restrict(readers)...)
 	}
 	return yield(item)
 }

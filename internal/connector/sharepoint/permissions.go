@@ -165,6 +165,11 @@ func (s *source) checkPermissions(ctx context.Context, at scope) error {
 			return httpapi.Explain(err, connector.MissingScope, "client_id", groupScopes)
 		}
 	}
+	if err := s.required.Check(func(id string) error {
+		return s.get(ctx, "/groups/"+url.PathEscape(strings.TrimPrefix(id, ownersOf))+"/transitiveMembers?$select=id&$top=1", "", &ignored)
+	}); err != nil {
+		return err
+	}
 	for _, p := range readers.Principals() {
 		if number, ok := strings.CutPrefix(p, connector.GroupPrefix+siteGroup); ok {
 			_, err := s.siteGroupMembers(ctx, number)

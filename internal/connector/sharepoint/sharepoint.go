@@ -32,7 +32,10 @@ func Type() connector.Type {
 			{Name: "certificate", Title: "Certificate", Secret: true, Multiline: true,
 				Help: "The app's certificate and its RSA private key, in PEM format. Needed to read the members of site groups."},
 			{Name: "client_secret", Title: "Client secret", Secret: true, Help: "The value of one of the app's secrets, instead of a certificate."},
+			{Name: "drafts", Title: "Drafts", Default: "ignore", Choices: []string{"ignore", "sync"},
+				Help: "With ignore, the last published version of each file is synced. Choose sync only if the library shows drafts to all its readers."},
 			acl.Setting(),
+			acl.RequiredGroupsSetting("If the site has restricted access control: the object IDs of its groups, separated by commas."),
 			{Name: "api_url", Title: "Graph URL", URL: true, Default: "https://graph.microsoft.com", Help: "Differs only in national clouds."},
 			{Name: "login_url", Title: "Login URL", URL: true, Default: "https://login.microsoftonline.com", Help: "Differs only in national clouds."},
 		},
@@ -45,6 +48,9 @@ type source struct {
 	site            *httpapi.Client
 	library, folder string
 	permissions     bool
+	drafts          bool
+	required        acl.RequiredGroups
+	warn            func(string)
 
 	mu    sync.Mutex
 	scope scope
@@ -58,8 +64,12 @@ type scope struct {
 
 func open(cfg connector.Config) (connector.Connector, error) {
 	v := cfg.Values
-	s := &source{library: v["library"], folder: strings.Trim(v["folder"], "/"), permissions: acl.IsSynced(v)}
+	s := &source{library: v["library"], folder: strings.Trim(v["folder"], "/"), permissions: acl.IsSynced(v),
+		drafts: v["drafts"] == "sync", warn: cfg.Warn}
 	var err error
+	if s.required, err = acl.ParseRequiredGroups(v); err != nil {
+		return nil, err
+	}
 	if s.graph, err = newClient(cfg, strings.TrimRight(v["api_url"], "/")+"/v1.0"); err != nil {
 		return nil, err
 	}
@@ -185,7 +195,17 @@ func (s *source) Fetch(ctx context.Context, item connector.Item) (io.ReadCloser,
 	if err != nil {
 		return nil, err
 	}
-	body, err := s.graph.Open(ctx, httpapi.Request{URL: at.item(item.ID) + "/content"})
+	address := at.item(item.ID)
+	if item.Ref != "" {
+		address += "/versions/" + url.PathEscape(item.Ref)
+	}
+	body, err := s.graph.Open(ctx, httpapi.Request{URL: address + "/content"})
+	if err == nil && item.Ref == "" && !s.drafts {
+		if err = s.checkStillPublished(ctx, at, item); err != nil {
+			_ = body.Close()
+			body = nil
+		}
+	}
 	return body, httpapi.GoneIfNotFound(err)
 }
 

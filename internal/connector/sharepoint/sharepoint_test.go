@@ -103,3 +103,15 @@ func TestClaimsForOwnersAndForAllInternalUsers(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestEveryReaderMustBeInARequiredGroup_K6(t *testing.T) {
+	values, network := startFake(t, ct.NewTree()), ct.Loopback(t)
+	c := ct.Open(t, sharepoint.Type(), ct.With(values, "required_groups", " ops"), network)
+	if got := ct.List(t, c)["readme.txt"].Access.Allow; c.Check(t.Context()) != nil || len(got) != 2 || fmt.Sprint(got[1]) != "[group:ops]" {
+		t.Error(got)
+	}
+	err := ct.Open(t, sharepoint.Type(), ct.With(values, "required_groups", "ops,typo"), network).Check(t.Context())
+	if connector.KindOf(err) != connector.WrongAddress || !strings.Contains(err.Error(), `"typo"`) {
+		t.Error(err)
+	}
+}

@@ -32,6 +32,7 @@ const (
 type entry struct {
 	name, fingerprint string
 	isFolder          bool
+	unreadable        bool // the server sent a status instead of properties, so it may be a file or a folder
 	size              int64
 	modified          time.Time
 }
@@ -74,14 +75,14 @@ func parseFolder(body io.Reader, folder string) ([]entry, error) {
 	err := decodeResponses(body, func(r response) error {
 		e, ok := r.entry()
 		switch at := hrefPath(r.Href, folder); {
-		case !ok:
+		case strings.EqualFold(at, folder) && !ok:
 			return connector.Errorf(connector.Unavailable, "the server could not list %.200q", at)
 		case strings.EqualFold(at, folder) && !e.isFolder:
 			return connector.SettingErrorf(connector.WrongAddress, "url", "url names a file; use the address of its folder")
 		case strings.EqualFold(at, folder):
 			found = true
 		case strings.EqualFold(path.Dir(at), folder):
-			e.name = path.Base(at)
+			e.name, e.unreadable = path.Base(at), !ok
 			entries = append(entries, e)
 		default:
 			return connector.SettingErrorf(connector.WrongAddress, "url",

@@ -3,7 +3,6 @@
 package webdav
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -15,8 +14,12 @@ import (
 	"granary.dev/granary/internal/connector/internal/httpapi"
 )
 
-// maxDepth ends the walk of a server that follows a symbolic link in a circle.
-const maxDepth = 64
+const (
+	// maxDepth ends the walk of a server that follows a symbolic link in a circle.
+	maxDepth = 64
+	// maxFailedInARow is the number of consecutive unavailable folders after which the server counts as down.
+	maxFailedInARow = 20
+)
 
 // Type declares the connector.
 func Type() connector.Type {
@@ -37,6 +40,7 @@ func Type() connector.Type {
 type source struct {
 	api     *httpapi.Client
 	skipped map[string]bool // by displayed path
+	warn    func(string)
 }
 
 func open(cfg connector.Config) (connector.Connector, error) {
@@ -53,7 +57,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		api.Authorize = httpapi.Basic(user, password)
 	}
 	api.Classify = classify
-	s := &source{api: api, skipped: map[string]bool{}}
+	s := &source{api: api, skipped: map[string]bool{}, warn: cfg.Warn}
 	for folder := range strings.SplitSeq(cfg.Values["skip_folders"], ",") {
 		s.skipped[filepaths.Display(strings.Trim(folder, " /"))] = true
 	}
@@ -83,7 +87,7 @@ func (s *source) Check(ctx context.Context) error {
 	return httpapi.Explain(err, connector.MissingScope, "username", "the account may not list the folder; give it read access")
 }
 
-// List implements connector.Connector. It fails if a folder is forbidden or missing, but lists the others first.
+// List implements connector.Connector. It fails if a folder cannot be read, but lists the others first.
 func (s *source) List(ctx context.Context, yield func(connector.Item) error) (string, error) {
 	w := walker{source: s, yield: yield}
 	if err := w.walk(ctx, ""); err != nil {
@@ -94,8 +98,37 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 
 type walker struct {
 	*source
-	yield      func(connector.Item) error
-	unreadable error // of the first such folder
+	yield        func(connector.Item) error
+	unreadable   error // of the first such folder
+	failedInARow int
+}
+
+// skip records a path that cannot be read. The first fails the listing, and the others become warnings.
+func (w *walker) skip(name string, cause error) {
+	kind, advice := connector.KindOf(cause), "give the account access"
+	if kind == connector.Unavailable {
+		advice = "run again when it is available"
+	}
+	err := connector.SettingErrorf(kind, "skip_folders", "%.200q cannot be read, so nothing is deleted; %s, or add it to skip_folders. The cause: %v",
+		filepaths.Display(name), advice, cause)
+	if w.unreadable == nil {
+		w.unreadable = err
+	} else {
+		w.warn(err.Error())
+	}
+}
+
+// endsListing reports whether the failure of a subfolder concerns the whole server.
+func (w *walker) endsListing(err error) bool {
+	switch connector.KindOf(err) {
+	case connector.Unavailable:
+		w.failedInARow++
+		return w.failedInARow >= maxFailedInARow
+	case connector.MissingScope, connector.WrongAddress, connector.TooLarge:
+		return false
+	default:
+		return true
+	}
 }
 
 func (w *walker) walk(ctx context.Context, folder string) error {
@@ -103,21 +136,23 @@ func (w *walker) walk(ctx context.Context, folder string) error {
 		return connector.Errorf(connector.TooLarge, "folders are nested more than %d deep; look for a link to a parent folder in %.200q", maxDepth, filepaths.Display(folder))
 	}
 	entries, err := w.readFolder(ctx, folder, "1")
-	if kind := connector.KindOf(err); folder != "" && (kind == connector.MissingScope || httpapi.IsNotFound(err)) {
-		w.unreadable = cmp.Or(w.unreadable, connector.SettingErrorf(kind, "skip_folders",
-			"the folder %.200q cannot be read (HTTP status %d), so nothing is deleted; give the account access, or add it to skip_folders",
-			filepaths.Display(folder), httpapi.StatusOf(err)))
+	if err != nil {
+		if folder == "" || w.endsListing(err) {
+			return err
+		}
+		w.skip(folder, err)
 		return nil
 	}
-	if err != nil {
-		return err
-	}
+	w.failedInARow = 0
 	for _, e := range entries {
 		name := path.Join(folder, e.name)
-		switch {
-		case e.isFolder && !filepaths.SkipsFolder(e.name) && !w.skipped[filepaths.Display(name)]:
+		switch skipped := filepaths.SkipsFolder(e.name) || w.skipped[filepaths.Display(name)]; {
+		case (e.unreadable || e.isFolder) && skipped:
+		case e.unreadable:
+			w.skip(name, connector.Errorf(connector.Unavailable, "the server lists it with an error status"))
+		case e.isFolder:
 			err = w.walk(ctx, name)
-		case !e.isFolder && !filepaths.Skips(e.name):
+		case !filepaths.Skips(e.name):
 			err = w.yield(connector.Item{ID: filepaths.ID(name), Path: filepaths.Display(name), Ref: name,
 				Fingerprint: e.fingerprint, Modified: e.modified, Size: e.size, Link: w.api.Base.String() + filepaths.Escape(name)})
 		}

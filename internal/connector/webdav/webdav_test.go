@@ -134,18 +134,43 @@ func TestALinkToAParentFolderEndsTheListing(t *testing.T) {
 	}
 }
 
-func TestAForbiddenFolderFailsTheListingAfterTheOthersUnlessItIsSkipped(t *testing.T) {
-	for skipped, want := range map[string]connector.Kind{"": connector.MissingScope, "other, /hr/": ""} {
-		c := connectortest.Open(t, webdav.Type(), connector.Values{"url": "http://127.0.0.1", "skip_folders": skipped}, func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/hr/" {
-				return connectortest.Respond(r, http.StatusForbidden, "")
-			}
-			return connectortest.Respond(r, http.StatusMultiStatus, multistatus(entry("/", collection), entry("/hr/", collection), entry("/z.txt", "")))
-		})
-		listed := 0
-		if _, err := c.List(t.Context(), func(connector.Item) error { listed++; return nil }); listed != 1 || connector.KindOf(err) != want {
-			t.Errorf("skipping %q: %d items, %v", skipped, listed, err)
+func TestAnUnreadableFolderFailsTheListingAfterTheOthersUnlessItIsSkipped_K6(t *testing.T) {
+	const statusInParent = 0
+	for status, kind := range map[int]connector.Kind{http.StatusForbidden: connector.MissingScope, http.StatusServiceUnavailable: connector.Unavailable,
+		http.StatusLocked: connector.WrongAddress, statusInParent: connector.Unavailable} {
+		folder := entry("/hr/", collection)
+		if status == statusInParent {
+			folder = `<D:response><D:href>/hr/</D:href><D:status>HTTP/1.1 503 Service Unavailable</D:status></D:response>`
 		}
+		for skipped, want := range map[string]connector.Kind{"": kind, "other, /hr/": ""} {
+			c := connectortest.Open(t, webdav.Type(), connector.Values{"url": "http://127.0.0.1", "skip_folders": skipped}, func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/hr/" {
+					return connectortest.Respond(r, status, "")
+				}
+				return connectortest.Respond(r, http.StatusMultiStatus, multistatus(entry("/", collection), folder, entry("/z.txt", "")))
+			})
+			listed := 0
+			_, err := c.List(t.Context(), func(connector.Item) error { listed++; return nil })
+			if listed != 1 || connector.KindOf(err) != want || err != nil && !strings.Contains(err.Error(), `"hr"`) {
+				t.Errorf("status %d, skipping %q: %d items, %v", status, skipped, listed, err)
+			}
+		}
+	}
+}
+
+func TestAServerThatGoesDownEndsTheListing(t *testing.T) {
+	folders, asked := []string{entry("/dav/", collection)}, map[string]bool{}
+	for i := range 100 {
+		folders = append(folders, entry(fmt.Sprint("/dav/", i), collection))
+	}
+	_, err := list(t, func(path string) string {
+		if asked[path] = true; path == "/dav/" {
+			return multistatus(folders...)
+		}
+		return ""
+	})
+	if connector.KindOf(err) != connector.Unavailable || len(asked) > 30 {
+		t.Errorf("%d folders: %v", len(asked), err)
 	}
 }
 

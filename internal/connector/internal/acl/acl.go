@@ -18,6 +18,57 @@ func Setting() connector.Setting {
 // IsSynced reports whether the setting asks for permissions.
 func IsSynced(v connector.Values) bool { return v["permissions"] != "ignore" }
 
+// RequiredGroupsSetting declares the setting "required_groups", for a gate of the whole site that the source does not report.
+func RequiredGroupsSetting(help string) connector.Setting {
+	return connector.Setting{Name: requiredGroups, Title: "Required groups", Help: help}
+}
+
+const requiredGroups = "required_groups"
+
+// RequiredGroups are the ids of groups of which every reader must be in at least one. Empty requires nothing.
+type RequiredGroups []string
+
+// ParseRequiredGroups reads the setting "required_groups".
+func ParseRequiredGroups(v connector.Values) (groups RequiredGroups, err error) {
+	if v[requiredGroups] == "" {
+		return nil, nil
+	}
+	if !IsSynced(v) {
+		return nil, connector.SettingErrorf(connector.InvalidSetting, requiredGroups, "required_groups needs permissions set to sync")
+	}
+	for id := range strings.SplitSeq(v[requiredGroups], ",") {
+		if id = strings.TrimSpace(id); id == "" {
+			return nil, connector.SettingErrorf(connector.InvalidSetting, requiredGroups, "required_groups has an empty entry; separate groups with single commas")
+		}
+		groups = append(groups, id)
+	}
+	return groups, nil
+}
+
+// Restrict adds the list of the required groups to an item's lists.
+func (g RequiredGroups) Restrict(lists ...List) []List {
+	if len(g) == 0 {
+		return lists
+	}
+	var gate List
+	for _, id := range g {
+		gate.Add(connector.GroupPrefix + id)
+	}
+	return append(lists, gate)
+}
+
+// Check requests each group, because a mistyped one would hide every document.
+func (g RequiredGroups) Check(request func(id string) error) error {
+	for _, id := range g {
+		if err := request(id); connector.KindOf(err) == connector.WrongAddress {
+			return connector.SettingErrorf(connector.WrongAddress, requiredGroups, "the source has no group %.100q; check required_groups", id)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // User returns the principal for an email address, or "" for none.
 func User(email string) string {
 	if email == "" {
@@ -30,16 +81,21 @@ func User(email string) string {
 type List struct {
 	principals []string
 	warning    string
+	unmapped   int
 }
 
 // Add admits a principal. "" stands for a grant that could not be mapped, and leaves a warning.
 func (l *List) Add(principal string) {
 	if principal == "" {
+		l.unmapped++
 		l.warning = "some readers have no email address or known group in the source, and cannot find the document"
 		return
 	}
 	l.principals = append(l.principals, principal)
 }
+
+// Unmapped returns how many grants could not be mapped.
+func (l List) Unmapped() int { return l.unmapped }
 
 // Principals returns the principals in order.
 func (l List) Principals() []string {

@@ -13,15 +13,15 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"granary.dev/granary/internal/connector"
 )
 
 const (
-	attempts     = 4
-	maxWait      = time.Minute
-	maxReadBytes = 32 << 20
+	attempts = 4
+	// throttledAttempts lets the backoff outlast a per-minute quota of a service that sends no Retry-After.
+	throttledAttempts = 8
+	maxReadBytes      = 32 << 20
 )
 
 // Client calls one service.
@@ -76,13 +76,20 @@ func (c *Client) Open(ctx context.Context, r Request) (io.ReadCloser, error) {
 }
 
 // Read returns the whole body of a response. Unlike Open, it also retries if the body is cut short.
-func (c *Client) Read(ctx context.Context, r Request) (data []byte, err error) {
+func (c *Client) Read(ctx context.Context, r Request) ([]byte, error) {
+	data, _, err := c.ReadWithURL(ctx, r)
+	return data, err
+}
+
+// ReadWithURL is [Client.Read] that also returns the address that answered, after any redirects.
+func (c *Client) ReadWithURL(ctx context.Context, r Request) (data []byte, final *url.URL, err error) {
 	err = Retry(ctx, c.cfg, func() error {
 		resp, err := c.send(ctx, r)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = resp.Body.Close() }()
+		final = resp.Request.URL
 		if data, err = io.ReadAll(io.LimitReader(resp.Body, maxReadBytes+1)); err != nil {
 			return TransportError(ctx, err)
 		}
@@ -91,7 +98,17 @@ func (c *Client) Read(ctx context.Context, r Request) (data []byte, err error) {
 		}
 		return nil
 	})
-	return data, err
+	return data, final, err
+}
+
+// Rebase returns a client for the address that the service has moved to. It has no credentials if that is
+// another origin.
+func (c *Client) Rebase(base *url.URL) *Client {
+	moved := *c
+	if moved.Base = base; !SameOrigin(base, c.Base) {
+		moved.Authorize, moved.Sign = nil, nil
+	}
+	return &moved
 }
 
 // JSON decodes the body of a response into out.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -115,26 +116,32 @@ func Retry(ctx context.Context, cfg connector.Config, try func() error) error {
 	if sleep == nil {
 		sleep = sleepOnTimer
 	}
+	var waited time.Duration
 	for attempt := 1; ; attempt++ {
 		err := try()
 		if p, ok := errors.AsType[permanent](err); ok {
 			return p.error
 		}
-		e, ok := errors.AsType[*connector.Error](err)
-		if !ok || attempt == attempts || e.RetryAfter > maxWait || e.Kind != connector.Throttled && e.Kind != connector.Unavailable {
+		wait, ok := retryDelay(err, attempt)
+		if waited += wait; !ok || waited > 3*connector.MaxWait {
 			return err
 		}
-		wait := 100 * time.Millisecond << attempt
-		if e.Kind == connector.Throttled {
-			wait = time.Second << (attempt - 1)
-		}
-		if sleep(ctx, max(wait, e.RetryAfter)) != nil {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			return err
+		if sleep(ctx, wait) != nil {
+			return cmp.Or(ctx.Err(), err)
 		}
 	}
+}
+
+// retryDelay returns how long to wait after a failed attempt, or false to give up.
+func retryDelay(err error, attempt int) (time.Duration, bool) {
+	switch e, ok := errors.AsType[*connector.Error](err); {
+	case !ok || e.RetryAfter > connector.MaxWait:
+	case e.Kind == connector.Throttled:
+		return max(time.Second<<(attempt-1), e.RetryAfter), attempt < throttledAttempts
+	case e.Kind == connector.Unavailable:
+		return max(100*time.Millisecond<<attempt, e.RetryAfter), attempt < attempts
+	}
+	return 0, false
 }
 
 func sleepOnTimer(ctx context.Context, d time.Duration) error {
