@@ -1,5 +1,7 @@
 import asyncio
 import unittest
+from collections.abc import Callable
+from typing import Any
 
 from granary_client import KnowledgeBase, langchain, llama_index
 
@@ -30,3 +32,59 @@ class Retrievers(unittest.TestCase):
         self.assertEqual(node.metadata["citation"], "keys.md › Signing keys › Rotation")
         self.assertGreater(node.get_score(), 0)
         self.assertEqual([other.node_id for other in asyncio.run(retriever.aretrieve("how are keys rotated?"))], [node.node_id])
+
+
+class Restrictions(unittest.TestCase):
+    """L2: no argument that restricts results is ignored."""
+
+    kb: KnowledgeBase
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.kb = granary().create_kb("discounts", exist_ok=True)
+        cls.kb.add_text("The discount is five percent.", id="north", wait=True, metadata={"year": 1})
+        cls.kb.add_text("The discount is six percent.", id="south", wait=True, metadata={"year": 2})
+        cls.kb.add_text("The discount is nine percent.", id="staff", wait=True, metadata={"year": 2}, allow=["user:u17"])
+
+    def calls(self, **own: Any) -> list[Callable[..., set[str]]]:
+        """Returns each way to call a retriever, as a function from arguments to the names of the documents."""
+        chain, llama = langchain.GranaryRetriever(kb=self.kb, **own), llama_index.GranaryRetriever(self.kb, **own)
+
+        def names(found: list[Any]) -> set[str]:
+            return {one.metadata["document"].rpartition("/")[2] for one in found}
+
+        return [
+            lambda **arguments: names(chain.invoke("discount", **arguments)),
+            lambda **arguments: names(asyncio.run(chain.ainvoke("discount", **arguments))),
+            lambda **arguments: names(llama.retrieve("discount", **arguments)),
+            lambda **arguments: names(asyncio.run(llama.aretrieve("discount", **arguments))),
+        ]
+
+    def test_a_call_narrows_what_the_retriever_returns(self) -> None:
+        for call in self.calls(filter="metadata.year = 2"):
+            self.assertEqual(call(filter='name = "north" OR name = "south" OR name = ")"'), {"south"})
+            self.assertEqual(call(as_user="u42"), {"south"})
+            self.assertEqual(call(as_user=""), {"south"})
+            self.assertEqual(len(call(top_n=1)), 1)
+            self.assertEqual(call(), {"south", "staff"})
+        self.assertEqual(len(langchain.GranaryRetriever(kb=self.kb).invoke("discount", k=1)), 1)
+        self.assertEqual(len(langchain.GranaryRetriever(kb=self.kb, k=2).invoke("discount")), 2)
+
+    def test_what_cannot_be_applied_is_refused(self) -> None:
+        refused: list[dict[str, Any]] = [
+            {"filters": "metadata.year = 1"},
+            {"filter": {"year": 1}},
+            {"filter": {}},
+            {"filter": "metadata.year = 1) OR (metadata.year = 1"},
+            {"filter": 'name = "'},
+            {"as_user": "u17"},
+        ]
+        for call in self.calls(filter="metadata.year = 2", as_user="u42"):
+            self.assertEqual(call(), {"south"})
+            for arguments in refused:
+                with self.subTest(arguments), self.assertRaises((TypeError, ValueError)):
+                    call(**arguments)
+        with self.assertRaises(ValueError):
+            langchain.GranaryRetriever(kb=self.kb, search_kwargs={"filter": "metadata.year = 1"})
+        with self.assertRaises(TypeError):
+            self.kb.search("discount", as_groups="ops")

@@ -1,4 +1,5 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { checkMessage } from "./strict.js";
 import { type AccessRule, AccessRuleSchema } from "./v1.js";
 
 /** The access rule of a document. */
@@ -11,8 +12,15 @@ export interface AccessOptions {
   access?: MessageInitShape<typeof AccessRuleSchema>;
 }
 
+/** The keys of AccessOptions. */
+export const accessKeys = ["allow", "deny", "access"] as const;
+
 /** Returns the access field of a document or its spec. */
 export function accessOf({ allow, deny = [], access }: AccessOptions): { access?: AccessRule } {
+  checkMessage(AccessRuleSchema, access);
+  if ((allow !== undefined && !Array.isArray(allow)) || !Array.isArray(deny)) {
+    throw new TypeError("allow and deny take an array of principals");
+  }
   if (!allow && deny.length === 0) {
     return access ? { access: create(AccessRuleSchema, access) } : {};
   }

@@ -6,6 +6,7 @@ import { AlreadyExists } from "./errors.js";
 import { KnowledgeBase } from "./kb.js";
 import { Repeating } from "./retry.js";
 import { type Answer, type KnowledgeBases, type SearchOptions, search } from "./search.js";
+import { checkKeys } from "./strict.js";
 import { AccessService, KnowledgeBaseService, TenantAdminService } from "./v1.js";
 
 export interface Options {
@@ -111,6 +112,7 @@ export class Granary {
    * knowledge bases, ask, give feedback and open the documents that it finds.
    */
   async scopedToken(kbs: string | string[], options: ScopedTokenOptions = {}): Promise<string> {
+    checkKeys(options, ["user", "groups", "filter", "origins", "callsPerMinute", "ttlMs"]);
     const { user = "", groups = [], filter = "", origins = [], callsPerMinute = 0, ttlMs } = options;
     const created = await this.service(AccessService).createScopedToken({
       scope: { knowledgeBases: [kbs].flat(), user, groups, filter, allowedOrigins: origins, callsPerMinute },

@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
-import { type AccessOptions, accessOf } from "./access.js";
+import { type AccessOptions, accessKeys, accessOf } from "./access.js";
 import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
 import type { Granary } from "./client.js";
 import {
@@ -15,7 +15,8 @@ import {
 } from "./errors.js";
 import { sleep } from "./retry.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
-import { type AddOptions, describe, type Item, itemsOf, type OwnChunk, type Source } from "./sources.js";
+import { type AddOptions, addKeys, describe, type Item, itemsOf, type OwnChunk, type Source } from "./sources.js";
+import { checkKeys } from "./strict.js";
 import {
   AccessRuleService,
   type Connector,
@@ -64,6 +65,7 @@ export class KnowledgeBase {
    * stop the other documents, and AddFailed is thrown at the end. A single document throws its own error.
    */
   async add(source: Source | Source[], options: AddOptions = {}): Promise<Added[]> {
+    checkKeys(options, addKeys);
     const items = await itemsOf(Array.isArray(source) ? source : [source], options);
     const begin = options.wait ? await position(this.granary, this.id) : "";
     const added = new Map<string, Added>();
@@ -99,10 +101,11 @@ export class KnowledgeBase {
 
   /** Adds a document that you have parsed and chunked yourself. Reusing an `id` creates a new version. */
   async addChunks(chunks: OwnChunk[], options: AddOptions & { title?: string } = {}): Promise<Added> {
-    const list = { chunks: chunks.map((one) => (typeof one === "string" ? { text: one } : one)), title: options.title };
+    const { title, ...rest } = options;
+    const list = { chunks: chunks.map((one) => (typeof one === "string" ? { text: one } : one)), title };
     const [added] = await this.add(new Blob([JSON.stringify(list)]), {
-      name: options.id ?? options.title ?? "chunks",
-      ...options,
+      name: options.id ?? title ?? "chunks",
+      ...rest,
       mediaType: "application/vnd.granary.chunks+json",
     });
     return added as Added;
@@ -241,6 +244,7 @@ export class KnowledgeBase {
 
   /** Replaces the access rule of a document. Empty options remove the rule. */
   async setAccess(id: string, options: AccessOptions): Promise<void> {
+    checkKeys(options, accessKeys);
     await this.granary.service(DocumentService).updateDocument({
       document: { name: this.name(id), ...accessOf(options) },
       updateMask: { paths: ["access"] },
@@ -259,6 +263,7 @@ export class KnowledgeBase {
     settings: Record<string, string>,
     options: { include?: string[]; exclude?: string[]; everyMs?: number } = {},
   ): Promise<Connector> {
+    checkKeys(options, ["include", "exclude", "everyMs"]);
     const { include = [], exclude = [], everyMs = 0 } = options;
     const created = await this.granary.service(ConnectorService).createConnector({
       parent: this.id,

@@ -2,6 +2,7 @@ import type { DescMessage, DescMethodStreaming, DescMethodUnary, MessageInitShap
 import type { ContextValues, StreamResponse, Transport, UnaryResponse } from "@connectrpc/connect";
 import { errorOf, type GranaryError, ResourceExhausted, Unavailable } from "./errors.js";
 import { serializable } from "./json.js";
+import { checkMessage } from "./strict.js";
 
 /** The maximum total backoff of one call. */
 export const budgetMs = 30_000;
@@ -24,6 +25,7 @@ export class Repeating implements Transport {
     input: MessageInitShape<I>,
     context?: ContextValues,
   ): Promise<UnaryResponse<I, O>> {
+    checkMessage(method.input, input);
     const headers = new Headers(header);
     const own = (input as { requestId?: string }).requestId;
     if (!headers.has("Idempotency-Key")) {
@@ -56,15 +58,28 @@ export class Repeating implements Transport {
     input: AsyncIterable<MessageInitShape<I>>,
     context?: ContextValues,
   ): Promise<StreamResponse<I, O>> {
+    const requests = method.methodKind === "server_streaming" ? await checked(method.input, input) : input;
     try {
       // A stream may last for days, unless somebody says how long.
-      const answer = await this.to.stream(method, signal, timeoutMs ?? 0, header, input, context);
+      const answer = await this.to.stream(method, signal, timeoutMs ?? 0, header, requests, context);
       this.reached = true;
       return { ...answer, message: typed(answer.message) };
     } catch (thrown) {
       throw errorOf(thrown);
     }
   }
+}
+
+/** Checks the one request of a server stream before it is sent. */
+async function checked<T>(schema: DescMessage, input: AsyncIterable<T>): Promise<AsyncIterable<T>> {
+  const requests: T[] = [];
+  for await (const request of input) {
+    checkMessage(schema, request);
+    requests.push(request);
+  }
+  return (async function* () {
+    yield* requests;
+  })();
 }
 
 async function* typed<T>(messages: AsyncIterable<T>): AsyncGenerator<T> {

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { filesOf, idOf } from "#files";
-import type { AccessOptions } from "./access.js";
+import { type AccessOptions, accessKeys } from "./access.js";
 import { type DocumentSpec, type MetadataValue, MetadataValueSchema } from "./v1.js";
 
 /** A file or folder path (Node.js only), a URL, or the content of a document. */
@@ -30,6 +30,9 @@ export interface AddOptions extends AccessOptions {
   /** The upload concurrency. Default: 4. */
   atOnce?: number;
 }
+
+/** The keys of AddOptions. */
+export const addKeys = [...accessKeys, "wait", "name", "id", "mediaType", "metadata", "date", "expires", "atOnce"];
 
 /** A document to add. */
 export interface Item {

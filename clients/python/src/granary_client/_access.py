@@ -20,6 +20,8 @@ def access_rule(allow: Sequence[str] | None, deny: Sequence[str], access: v1.Acc
     return v1.AccessRule(allow=[v1.AllowList(principals=["everyone"] if allow is None else list(allow))], deny=list(deny))
 
 
-def end_user(user: str, groups: Sequence[str]) -> v1.EndUser | None:
-    """Returns the user on whose behalf a call is made, if there is one."""
-    return v1.EndUser(user=user, groups=list(groups)) if user or groups else None
+def end_user(user: str | None, groups: Sequence[str]) -> v1.EndUser | None:
+    """Returns the user on whose behalf a call is made, if there is one. An empty id is an anonymous visitor."""
+    if isinstance(groups, str):
+        raise TypeError("groups must be a list of strings")
+    return v1.EndUser(user=user or "", groups=list(groups)) if user is not None or groups else None

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import httpx
 
+from .._access import end_user
 from .._search import KnowledgeBases, settings, targets
 from ..errors import AlreadyExists
 from ..v1 import (
@@ -16,7 +17,6 @@ from ..v1 import (
     CreateScopedTokenRequest,
     CreateTenantRequest,
     DeleteKnowledgeBaseRequest,
-    EndUser,
     ListKnowledgeBasesRequest,
     RetrievalConfig,
     SearchRequest,
@@ -69,7 +69,7 @@ class AsyncGranary:
         neighbours: int = 0,
         language: str = "",
         retrieval: RetrievalConfig | None = None,
-        as_user: str = "",
+        as_user: str | None = None,
         as_groups: Sequence[str] = (),
     ) -> SearchResponse:
         """Searches several knowledge bases as one, with the options of a single knowledge base's ``search``.
@@ -89,7 +89,7 @@ class AsyncGranary:
                 ),
                 page_size=page_size,
                 page_token=page_token,
-                as_user=EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
+                as_user=end_user(as_user, as_groups),
             )
         )
 

@@ -10,6 +10,7 @@ import time
 
 from .. import _protocol as protocol
 from .. import v1
+from .._access import end_user
 from .._answer import SILENCE, Answer, History, Statement, extend, turns
 from .._search import KnowledgeBases, settings, targets
 from ..errors import GranaryError, Unavailable
@@ -73,7 +74,7 @@ class Asking:
         max_tokens: int = 0,
         min_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
-        as_user: str = "",
+        as_user: str | None = None,
         as_groups: Sequence[str] = (),
     ) -> Answer:
         """Answers a question from the knowledge base, with citations, and waits for the whole answer.
@@ -112,7 +113,7 @@ class Asking:
         max_tokens: int = 0,
         min_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
-        as_user: str = "",
+        as_user: str | None = None,
         as_groups: Sequence[str] = (),
     ) -> AnswerStream:
         """Like ``ask``, but yields each statement as soon as it is written. Leave its ``with`` block to cancel."""
@@ -126,6 +127,6 @@ class Asking:
             max_tokens=max_tokens,
             min_revision=min_revision,
             retrieval=settings(retrieval, top_n=top_n or None),
-            as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
+            as_user=end_user(as_user, as_groups),
         )
         return AnswerStream(self._api, request)

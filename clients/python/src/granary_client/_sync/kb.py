@@ -206,7 +206,7 @@ class KnowledgeBase(Asking):
         min_revision: int = 0,
         as_of_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
-        as_user: str = "",
+        as_user: str | None = None,
         as_groups: Sequence[str] = (),
     ) -> v1.SearchResponse:
         """Searches the knowledge base and returns the matching chunks, best first.
@@ -215,7 +215,8 @@ class KnowledgeBase(Asking):
         ``metadata.team = "search" AND page >= 3``. ``neighbours`` returns that many adjacent chunks on
         each side of a hit. ``as_of_revision`` runs a point-in-time search. ``retrieval`` overrides
         settings such as the mode: hybrid, semantic or keyword search. ``as_user`` and ``as_groups``
-        return what that user would get, and need the permission to see all documents.
+        return what that user would get, and need the permission to see all documents. An empty ``as_user``
+        is an anonymous visitor.
         ``recency_weight``, from 0 to 1, favours newer documents. With ``page_size``, pass the response's
         ``next_page_token`` as ``page_token`` to get the next page.
         """
@@ -233,12 +234,12 @@ class KnowledgeBase(Asking):
                 ),
                 page_size=page_size,
                 page_token=page_token,
-                as_user=v1.EndUser(user=as_user, groups=list(as_groups)) if as_user or as_groups else None,
+                as_user=end_user(as_user, as_groups),
             )
         )
 
     def suggest(
-        self, typed: str, *, limit: int = 0, filter: str = "", as_user: str = "", as_groups: Sequence[str] = ()
+        self, typed: str, *, limit: int = 0, filter: str = "", as_user: str | None = None, as_groups: Sequence[str] = ()
     ) -> list[v1.Suggestion]:
         """Completes what a user is typing from titles, names and headings. The default ``limit`` is 8."""
         request = v1.SuggestRequest(
@@ -253,7 +254,7 @@ class KnowledgeBase(Asking):
         query: str = "",
         max_values: int = 0,
         value_prefix: str = "",
-        as_user: str = "",
+        as_user: str | None = None,
         as_groups: Sequence[str] = (),
     ) -> v1.ListFacetsResponse:
         """Counts documents by fields such as ``type``, ``language`` and ``metadata.team``.
@@ -345,7 +346,7 @@ class KnowledgeBase(Asking):
     def explain_access(self, id: str, user: str, groups: Sequence[str] = ()) -> v1.ExplainAccessResponse:
         """Explains why a user can or cannot see a document. It requires the admin role."""
         return self._api.access_rule.explain_access(
-            v1.ExplainAccessRequest(document=self._name(id), as_user=v1.EndUser(user=user, groups=list(groups)))
+            v1.ExplainAccessRequest(document=self._name(id), as_user=end_user(user, groups))
         )
 
     def create_connector(
