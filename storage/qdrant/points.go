@@ -109,31 +109,6 @@ func (s *Store) CountPoints(ctx context.Context, a journal.Attempt, model string
 	return n, nil
 }
 
-// mostAttempts is more than a knowledge base has.
-const mostAttempts = 4 << 20
-
-// AttemptPoints implements [journal.VectorStore].
-func (s *Store) AttemptPoints(ctx context.Context, sc journal.Scope, model string) (map[string]int, error) {
-	names, err := s.names(ctx, s.of(model))
-	if err != nil {
-		return nil, err
-	}
-	out := make(map[string]int)
-	for _, name := range names {
-		within, cancel := writing(ctx)
-		r, err := s.points.Facet(within, &qd.FacetCounts{CollectionName: name, Key: fieldAttempt, Filter: of(sc),
-			Limit: qd.PtrOf(uint64(mostAttempts)), Exact: qd.PtrOf(true)})
-		cancel()
-		if err != nil && !missing(err) {
-			return nil, failure(ctx, err)
-		}
-		for _, h := range r.GetHits() {
-			out[decodeAttempt(h.GetValue().GetStringValue())] += int(h.GetCount())
-		}
-	}
-	return out, nil
-}
-
 // deleteAtOnce is how many attempts one request names.
 const deleteAtOnce = 1000
 

@@ -130,6 +130,21 @@ func (p pointsService) Facet(_ context.Context, r *qd.FacetCounts) (*qd.FacetRes
 	return out, err
 }
 
+// Scroll implements qd.PointsServer.
+func (p pointsService) Scroll(_ context.Context, r *qd.ScrollPoints) (*qd.ScrollResponse, error) {
+	var all []*qd.RetrievedPoint
+	err := p.of.each(r.GetCollectionName(), r.GetFilter(), func(_ *collection, found *point) {
+		if found.id >= r.GetOffset().GetUuid() {
+			all = append(all, &qd.RetrievedPoint{Id: qd.NewIDUUID(found.id), Payload: found.payload})
+		}
+	})
+	slices.SortFunc(all, func(a, b *qd.RetrievedPoint) int { return cmp.Compare(a.GetId().GetUuid(), b.GetId().GetUuid()) })
+	if n := int(r.GetLimit()); len(all) > n {
+		return &qd.ScrollResponse{Result: all[:n], NextPageOffset: all[n].GetId()}, err
+	}
+	return &qd.ScrollResponse{Result: all}, err
+}
+
 // QueryBatch implements qd.PointsServer.
 func (p pointsService) QueryBatch(_ context.Context, r *qd.QueryBatchPoints) (*qd.QueryBatchResponse, error) {
 	out := &qd.QueryBatchResponse{}

@@ -1,0 +1,75 @@
+package qdrant
+
+import (
+	"context"
+
+	qd "github.com/qdrant/go-client/qdrant"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+const (
+	// mostAttempts is more than a knowledge base has.
+	mostAttempts = 4 << 20
+	// scrollPoints is the largest page of a scroll.
+	scrollPoints = 4096
+)
+
+// AttemptPoints implements [journal.VectorStore]. It asks for one facet, and pages through the points if Qdrant's
+// strict mode refuses a facet of that size.
+func (s *Store) AttemptPoints(ctx context.Context, sc journal.Scope, model string) (map[string]int, error) {
+	names, err := s.names(ctx, s.of(model))
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[string]int)
+	for _, name := range names {
+		err := s.countByFacet(ctx, name, sc, out)
+		if mayBeStrictMode(err) {
+			err = s.countByScroll(ctx, name, sc, out)
+		}
+		if err != nil && !missing(err) {
+			return nil, failure(ctx, err)
+		}
+	}
+	return out, nil
+}
+
+// mayBeStrictMode reports whether a request may have exceeded a limit of strict mode. The code depends on Qdrant's version.
+func mayBeStrictMode(err error) bool {
+	return status.Code(err) == codes.InvalidArgument || status.Code(err) == codes.PermissionDenied
+}
+
+func (s *Store) countByFacet(ctx context.Context, collection string, sc journal.Scope, counts map[string]int) error {
+	ctx, cancel := writing(ctx)
+	defer cancel()
+	r, err := s.points.Facet(ctx, &qd.FacetCounts{CollectionName: collection, Key: fieldAttempt, Filter: of(sc),
+		Limit: qd.PtrOf(uint64(mostAttempts)), Exact: qd.PtrOf(true)})
+	for _, h := range r.GetHits() {
+		counts[decodeAttempt(h.GetValue().GetStringValue())] += int(h.GetCount())
+	}
+	return err
+}
+
+// countByScroll halves its pages until they are within max_query_limit.
+func (s *Store) countByScroll(ctx context.Context, collection string, sc journal.Scope, counts map[string]int) error {
+	var offset *qd.PointId
+	for limit := uint32(scrollPoints); ; {
+		within, cancel := writing(ctx)
+		page, err := s.points.Scroll(within, &qd.ScrollPoints{CollectionName: collection, Filter: of(sc), Offset: offset, Limit: qd.PtrOf(limit),
+			WithPayload: qd.NewWithPayloadInclude(fieldAttempt)})
+		cancel()
+		if mayBeStrictMode(err) && limit > 1 {
+			limit /= 2
+			continue
+		}
+		for _, p := range page.GetResult() {
+			counts[decodeAttempt(p.GetPayload()[fieldAttempt].GetStringValue())]++
+		}
+		if offset = page.GetNextPageOffset(); offset == nil {
+			return err
+		}
+	}
+}
