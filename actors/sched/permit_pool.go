@@ -238,7 +238,7 @@ func (permit *Permit) Release() {
 // Acquire waits until the permit is held. A permit from TryAcquire is held already. After a crash released
 // it, the run queues like any other requester.
 func (permit *Permit) Acquire(ctx context.Context) error {
-	self := Requester{permit.kb, permit}
+	self := Requester{KB: permit.kb, run: permit}
 	for {
 		permit.pool.mu.Lock()
 		held := permit.held

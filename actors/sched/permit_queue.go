@@ -10,8 +10,10 @@ import (
 // Requester identifies who requests permits: a knowledge base for its documents, or a crashed run that
 // restarts.
 type Requester struct {
-	KB  string
-	run *Permit // nil: the knowledge base
+	KB string
+	// Extra marks a second request for documents that the knowledge base's own request also counts.
+	Extra bool
+	run   *Permit // nil: the knowledge base
 }
 
 // permitWaiter is a requester in a tenant's queue.
@@ -194,7 +196,7 @@ func (permit *Permit) Retain(n kb.PendingStage) bool {
 func (t *tenantPermits) wouldReadmit(permit *Permit, now time.Time) bool {
 	delete(t.running, permit)
 	defer func() { t.running[permit] = struct{}{} }()
-	defer t.join(Requester{permit.kb, permit}, permit.need, permit.maxRuns)()
+	defer t.join(Requester{KB: permit.kb, run: permit}, permit.need, permit.maxRuns)()
 	if w, need := t.next(); w != nil && need < permit.need {
 		w.offered, w.until = need, now.Add(offerTimeout)
 		defer func() { w.offered = kb.PendingNone }()

@@ -5,6 +5,9 @@ type PermitStats struct {
 	Granted int64 // leased from tenants
 	InUse   int64 // held by runs
 	Waiting int64 // knowledge bases waiting for a permit
+	// Backlog counts the documents that wait although their tenant is below its concurrency limit. More nodes cannot
+	// help the others.
+	Backlog int64
 }
 
 // SlotStats counts a scheduler's slots and the tasks that wait for one.
@@ -18,8 +21,21 @@ func (p *PermitPool) Stats() (s PermitStats) {
 		s.Granted += t.granted
 		s.InUse += int64(len(t.running))
 		s.Waiting += int64(len(t.waiting))
+		s.Backlog += t.backlog()
 	}
 	return s
+}
+
+func (t *tenantPermits) backlog() (documents int64) {
+	if t.exhausted || t.demand() >= t.limit {
+		return 0
+	}
+	for _, w := range t.waiting {
+		if !w.Extra {
+			documents += int64(w.demand.Sum())
+		}
+	}
+	return documents
 }
 
 // Stats returns the current slot usage.

@@ -97,7 +97,7 @@ func (w *work) beat(now time.Time) {
 
 // tell is what other nodes are told.
 func (w *work) tell(s actors.Stats) *nodev1.NodeWork {
-	out := &nodev1.NodeWork{Queue: s.Queue.Waiting, Memory: liveHeap() / w.memory}
+	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: liveHeap() / w.memory}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, v := range w.pulse {
