@@ -304,7 +304,16 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 			if run := c.run(false, true); run.GetError().GetReason() != kb.ReasonMassDeletion || len(c.mirrored()) != 5 {
 				t.Errorf("without force: %v", run)
 			}
+			if got := c.mirrored(); !strings.HasSuffix(got["1"], " []") || !strings.HasSuffix(got["4"], "[group:ops]") {
+				t.Errorf("the kept documents are not hidden, or others are: %v", got)
+			}
 		}
+		fetched := d.fetched
+		d.put("1", driveFile{"docs/1.txt", "text 1", []string{"group:ops"}})
+		if c.run(false, true); !strings.HasSuffix(c.mirrored()["1"], "[group:ops]") || d.fetched != fetched {
+			t.Errorf("after an item has returned: %v", c.mirrored())
+		}
+		d.remove("1")
 		c.run(true, true)
 		c.wantMirror("with force")
 

@@ -79,7 +79,7 @@ func (f *folder) sync(origin, name, sha string, item kb.SourceItem) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	a, err := f.SyncItem(kb.AddRequest{NewID: fmt.Sprint("d", f.Revision()), Origin: origin, Name: name, Source: kb.Source{Blob: sha, SHA256: sha},
-		Limits: settings.Limits{DocumentsPerKB: 1 << 30, StorageBytes: 1 << 40}, Site: "b", SiteRun: 1, Format: kb.FormatNewest}, item)
+		Limits: settings.Limits{DocumentsPerKB: 1 << 30, StorageBytes: 1 << 40}, Site: "b", SiteRun: f.Connectors.Get("b").Last().Number, Format: kb.FormatNewest}, item)
 	return f.apply(a.Events, err)
 }
 

@@ -3,6 +3,7 @@ package kb
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 )
@@ -156,7 +157,8 @@ func (cs *Connectors) BeginRun(id string, r SiteRunRequest, incremental bool, no
 }
 
 // EndRun is [Connectors.EndSiteRun] with a checkpoint, which the last event carries, so that it is never stored
-// before the deletions. If they are withheld, the next run lists everything and finds them again.
+// before the deletions. If they are withheld, the documents are hidden, and the next run lists everything and finds
+// them again.
 func (cs *Connectors) EndRun(id string, run int64, gone []string, r SiteResult, next *Checkpoint) ([]Event, error) {
 	events, err := cs.EndSiteRun(id, run, gone, r)
 	if err != nil || next == nil {
@@ -164,9 +166,39 @@ func (cs *Connectors) EndRun(id string, run int64, gone []string, r SiteResult, 
 	}
 	ended := events[len(events)-1].(*SiteRunEnded)
 	if ended.Checkpoint = next; ended.Error != nil && ended.Error.Reason == ReasonMassDeletion {
-		ended.Checkpoint = &Checkpoint{Permissions: cs.Get(id).Checkpoint.Permissions}
+		ended.Checkpoint = &Checkpoint{Permissions: next.Permissions}
+		events = append(cs.hideWithheld(id, gone), events...)
 	}
 	return events, nil
+}
+
+// withheldRule hides a document whose item has left the source. It admits nobody, and its deny list tells it from
+// the rules of sources and people.
+func withheldRule() *AccessRule {
+	rule := &AccessRule{Allow: [][]string{nil}, Deny: []string{Everyone}}
+	rule.ID = rule.derivedID()
+	return rule
+}
+
+// IsWithheld reports whether the document is hidden because the guard against mass deletions has kept it.
+func (d *Document) IsWithheld() bool {
+	rule := d.Access()
+	return rule != nil && len(rule.Deny) == 1 && rule.Deny[0] == Everyone && rule.ID == withheldRule().ID
+}
+
+// hideWithheld decides to hide documents whose deletion is withheld, because an item that has left the source may have
+// been taken from its readers. A rule that was set by hand stays, since nothing could restore it.
+func (cs *Connectors) hideWithheld(site string, ids []string) (events []Event) {
+	rule, gone := withheldRule(), slices.Sorted(slices.Values(ids))
+	for d := range cs.documentsOf(site) {
+		if _, isGone := slices.BinarySearch(gone, d.ID); !isGone || d.Rule == rule.ID || d.Source.File != "" {
+			continue
+		}
+		if d.Rule == "" || d.Item != nil && d.Item.SetsAccess {
+			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: rule, Site: site})
+		}
+	}
+	return events
 }
 
 // massLossError is the error of a run that was stopped from deleting most documents.
@@ -175,7 +207,7 @@ func (s *Site) massLossError(lost, all int) *DocumentError {
 		return MassLossError("delete", lost, all)
 	}
 	return &DocumentError{Reason: ReasonMassDeletion, Stage: "list", Message: fmt.Sprintf(
-		"the run would delete %d of the connector's %d documents, so they were kept; check the source, and run with --force to confirm", lost, all)}
+		"the run would delete %d of the connector's %d documents, so they were kept and hidden; check the source, and run with --force to confirm", lost, all)}
 }
 
 // SyncItem decides the changes that make a document mirror an item: its access rule, name, content and link.
@@ -209,7 +241,7 @@ func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
 // describeItem decides a document's name and access rule. A rule that was set by hand stays unless the source has one.
 func (k *KB) describeItem(d *Document, r AddRequest) (Addition, error) {
 	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: r.Access}
-	if r.Access != nil || d.Item != nil && d.Item.SetsAccess {
+	if r.Access != nil || d.IsWithheld() || d.Item != nil && d.Item.SetsAccess {
 		update.Paths = append(update.Paths, "access")
 	}
 	events, err := k.UpdateDocument(update)
