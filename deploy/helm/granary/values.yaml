@@ -82,7 +82,9 @@ autoscaler:
   replicas: 2
   # Secret with an operator token under the key "token".
   tokenSecret: granary-operator
-  server: ""  # API URL; default: the Service. With tls.secretName, use a host name from the certificate
+  server: ""  # API URL; default: the Service. With tls.secretName it uses HTTPS, and the certificate must have its name
+  # Secret with the CA of the API's certificate under the key "ca.crt"; default: the system trust store.
+  caSecret: ""
   gateways: 3-50
   hosts: 3-100
   resources:
@@ -123,7 +125,7 @@ postgres:
   failoverQuorum: true
   imageName: ghcr.io/cloudnative-pg/postgresql:18.7-system-trixie
   parameters:
-    max_connections: "200"
+    max_connections: "1200"  # 20 for each of up to 56 nodes, and some for administration
     shared_buffers: 256MB
     effective_cache_size: 1GB
     maintenance_work_mem: 64MB
@@ -137,7 +139,7 @@ postgres:
     storageClass: ""  # default: the cluster's default class. Use fast storage
   resources:
     requests: {cpu: "1", memory: 2Gi}
-    limits: {memory: 2Gi}
+    limits: {memory: 4Gi}
   # WAL archiving and scheduled base backups. Requires the Barman Cloud plugin.
   barmanCloud:
     # The ObjectStore's spec.configuration: destinationPath, credentials, compression. Setting it enables backups.
@@ -195,8 +197,9 @@ networkPolicies:
   # `from` rules for the API and metrics ports. An empty list allows all sources.
   clients: []
   scrapers: []
-  # Networks excluded from egress to websites, model services and identity providers.
-  blockedNetworks: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10]
+  # Networks excluded from egress to websites, model services and identity providers. Add the pod and
+  # service networks if they use global IPv6 addresses.
+  blockedNetworks: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10, "fc00::/7", "fe80::/10"]
   # Additional `egress` rules for Granary's nodes, for example to an external database.
   extraEgress: []
 

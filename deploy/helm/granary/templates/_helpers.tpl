@@ -56,20 +56,47 @@ capabilities: {drop: [ALL]}
 {{- end }}
 {{- end }}
 
-{{/* Replica count of a component: (list $ "StatefulSet" "name" first scaled). An autoscaled component keeps
-its live count, because Kubernetes resets a missing count to 1. */}}
+{{/* Replica count of a component: (list $ "StatefulSet" "name" count scaled).
+
+An autoscaled component has no count, so that a rollback to its revision leaves the count alone. Removing the count from
+an existing workload would reset it to 1, though, unless Helm applies server-side and another manager owns the field too.
+Until then the workload keeps its live count. */}}
 {{- define "granary.replicas" -}}
 {{- $ := index . 0 }}
 {{- if not (index . 4) }}
 replicas: {{ index . 3 }}
-{{- else if $.Capabilities.APIVersions.Has "v1/Pod" }}
-replicas: {{ dig "spec" "replicas" (index . 3) (lookup "apps/v1" (index . 1) $.Release.Namespace (index . 2)) }}
+{{- else }}
+{{- $live := lookup "apps/v1" (index . 1) $.Release.Namespace (index . 2) }}
+{{- $serverSide := false }}
+{{- $handedOver := false }}
+{{- range dig "metadata" "managedFields" list $live }}
+{{- if eq .manager "helm" }}
+{{- $serverSide = or $serverSide (eq .operation "Apply") }}
+{{- else if hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}
+{{- $handedOver = true }}
+{{- end }}
+{{- end }}
+{{- if and $live (not (and $serverSide $handedOver)) (ne (dig "metadata" "annotations" "granary.dev/replicas" "" $live) "autoscaled") }}
+replicas: {{ $live.spec.replicas }}
+{{- end }}
 {{- end }}
 {{- end }}
 
-{{/* Maximum number of PostgreSQL connections of all nodes. */}}
+{{/* Marks a workload whose manifest has no count. It takes the output of granary.replicas. */}}
+{{- define "granary.autoscaled" -}}
+{{- if not . }}
+annotations: {granary.dev/replicas: autoscaled}
+{{- end }}
+{{- end }}
+
+{{/* Maximum number of PostgreSQL connections of all nodes, with the extra gateway of a rolling update. */}}
 {{- define "granary.connections" -}}
 {{- $each := int (dig "store_connections" 20 .Values.config) }}
 {{- $gateways := ternary .Values.gateway.autoscaling.maxReplicas .Values.gateway.replicas .Values.gateway.autoscaling.enabled }}
-{{- mul $each (add $gateways .Values.hosts.replicas) }}
+{{- $hosts := .Values.hosts.replicas }}
+{{- if .Values.autoscaler.enabled }}
+{{- $gateways = splitList "-" .Values.autoscaler.gateways | last }}
+{{- $hosts = splitList "-" .Values.autoscaler.hosts | last }}
+{{- end }}
+{{- mul $each (add $gateways $hosts (ternary 0 1 .Values.gateway.persistence.enabled)) }}
 {{- end }}

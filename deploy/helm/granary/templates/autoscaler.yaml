@@ -2,6 +2,7 @@
 {{- $name := include "granary.name" . }}
 {{- $account := printf "%s-autoscaler" $name }}
 {{- with .Values.autoscaler }}
+{{- $scheme := include "granary.scheme" $ | lower }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -35,7 +36,10 @@ spec:
           image: {{ .image }}:{{ $.Values.image.tag | default $.Chart.AppVersion }}
           imagePullPolicy: {{ $.Values.image.pullPolicy }}
           args:
-            - --server={{ .server | default (printf "http://%s:%v" $name $.Values.service.port) }}
+            - --server={{ .server | default (printf "%s://%s:%v" $scheme $name $.Values.service.port) }}
+            {{- if .caSecret }}
+            - --ca-file=/etc/granary/ca/ca.crt
+            {{- end }}
             - --token-file=/etc/granary/operator/token
             - --listen=:9465
             - --lease={{ $account }}
@@ -53,9 +57,16 @@ spec:
             {{- include "granary.confined" $ | nindent 12 }}
           volumeMounts:
             - {name: operator, mountPath: /etc/granary/operator, readOnly: true}
+            {{- if .caSecret }}
+            - {name: ca, mountPath: /etc/granary/ca, readOnly: true}
+            {{- end }}
       volumes:
         - name: operator
           secret: {secretName: {{ .tokenSecret }}, defaultMode: 0440}
+        {{- with .caSecret }}
+        - name: ca
+          secret: {secretName: {{ . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
 {{- end }}
 ---
 apiVersion: v1

@@ -2,7 +2,7 @@
 {{- $volume := .Values.gateway.persistence }}
 {{- $kind := ternary "StatefulSet" "Deployment" $volume.enabled }}
 {{- $hpa := and .Values.gateway.autoscaling.enabled (not .Values.autoscaler.enabled) }}
-{{- $first := ternary .Values.gateway.autoscaling.minReplicas .Values.gateway.replicas $hpa }}
+{{- $replicas := include "granary.replicas" (list . $kind (printf "%s-gateway" $name) .Values.gateway.replicas (or $hpa .Values.autoscaler.enabled)) }}
 apiVersion: apps/v1
 kind: {{ $kind }}
 metadata:
@@ -10,8 +10,9 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "granary.labels" (list . "gateway") | nindent 4 }}
+  {{- include "granary.autoscaled" $replicas | nindent 2 }}
 spec:
-  {{- include "granary.replicas" (list . $kind (printf "%s-gateway" $name) $first (or $hpa .Values.autoscaler.enabled)) | nindent 2 }}
+  {{- $replicas | nindent 2 }}
   selector:
     matchLabels:
       {{- include "granary.selector" (list . "gateway") | nindent 6 }}

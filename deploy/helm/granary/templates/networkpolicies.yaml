@@ -47,8 +47,17 @@ spec:
     {{- end }}
     {{- end }}
     # Websites, model services and identity providers.
+    {{- $v4 := list }}
+    {{- $v6 := list }}
+    {{- range $policies.blockedNetworks }}
+    {{- if contains ":" . }}{{ $v6 = append $v6 . }}{{ else }}{{ $v4 = append $v4 . }}{{ end }}
+    {{- end }}
+    {{- if and $v4 (not $v6) }}{{/* A list from before IPv6 was covered must not open its private networks. */}}
+    {{- $v6 = list "fc00::/7" "fe80::/10" }}
+    {{- end }}
     - to:
-        - ipBlock: {cidr: 0.0.0.0/0, except: {{ toJson $policies.blockedNetworks }}}
+        - ipBlock: {cidr: 0.0.0.0/0, except: {{ toJson $v4 }}}
+        - ipBlock: {cidr: "::/0", except: {{ toJson $v6 }}}
     {{- with $policies.extraEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
