@@ -2,6 +2,7 @@
 #
 # Rules on failure counters use a window of 15 minutes or more, so a single failure stays visible.
 # `and on (…) granary_build_info` excludes other programs' processes.
+# An outage of the database or the bucket raises one alert for the cluster. `unless` silences the alerts for its effects.
 groups:
   - name: granary
     rules:
@@ -13,8 +14,20 @@ groups:
           summary: "{{ $labels.instance }} cannot write its audit log and has rejected requests."
           runbook_url: docs/runbooks/audit-write-failed.md
 
+      - alert: GranaryDatabaseDown
+        # Heartbeats fail even when the load balancer sends no requests. Two minutes allow for a failover.
+        expr: count by (job) (count by (job, instance) (granary_postgres_writable == 0 or granary_breaker_open{service="database"} == 1))
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The database is unavailable or rejects writes. Affected nodes: {{ $value }}."
+          runbook_url: docs/runbooks/database-down.md
+
       - alert: GranaryAuditBacklog
-        expr: granary_audit_lag_seconds > 600 or granary_audit_backlog_bytes > 0.5 * granary_audit_backlog_limit_bytes
+        expr: |
+          (granary_audit_lag_seconds > 600 unless on (job, instance) granary_postgres_writable == 0)
+            or granary_audit_backlog_bytes > 0.5 * granary_audit_backlog_limit_bytes
         for: 5m
         labels:
           severity: warning
@@ -57,8 +70,8 @@ groups:
           runbook_url: docs/runbooks/embedding-unavailable.md
 
       - alert: GranaryServiceAway
-        # The embedding service and the vector store have separate alerts.
-        expr: granary_breaker_open{operation!="embedding", service!="vector_store"} == 1
+        # The database, the bucket, the embedding service and the vector store have separate alerts.
+        expr: granary_breaker_open{operation!="embedding", service!~"database|bucket|vector_store"} == 1
         for: 5m
         labels:
           severity: warning
@@ -109,16 +122,20 @@ groups:
           runbook_url: docs/runbooks/encryption-failed.md
 
       - alert: GranaryBucketFailing
-        expr: granary_bucket_available == 0 or increase(granary_bucket_lost_objects_total[1h]) > 0
+        expr: |
+          count by (job) (count by (job, instance) (
+            granary_bucket_available == 0 or granary_breaker_open{service="bucket"} == 1 or increase(granary_bucket_lost_objects_total[1h]) > 0))
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot use the bucket, or has found a source file missing."
+          summary: "The bucket is unavailable, or a source file is missing. Affected nodes: {{ $value }}."
           runbook_url: docs/runbooks/bucket-failing.md
 
       - alert: GranaryBackupStale
-        expr: granary_backup_age_seconds > 2 * granary_backup_interval_seconds
+        expr: |
+          granary_backup_age_seconds > 2 * granary_backup_interval_seconds
+            unless on (job, instance) (granary_bucket_available == 0 or granary_postgres_writable == 0)
         for: 30m
         labels:
           severity: warning
@@ -135,7 +152,9 @@ groups:
           runbook_url: docs/runbooks/connector-failing.md
 
       - alert: GranaryErasureFailing
-        expr: increase(granary_erasure_failures_total[15m]) > 5
+        expr: |
+          increase(granary_erasure_failures_total[15m]) > 5
+            unless on (job, instance) (granary_bucket_available == 0 or granary_postgres_writable == 0)
         for: 15m
         labels:
           severity: warning
@@ -145,8 +164,11 @@ groups:
 
       - alert: GranaryErrorRateHigh
         expr: |
-          sum by (job) (rate(granary_api_requests_total{code=~"internal|unavailable|unknown|data_loss|deadline_exceeded"}[5m]))
-            / sum by (job) (rate(granary_api_requests_total[5m])) > 0.05
+          sum by (job) (
+            rate(granary_api_requests_total{code=~"internal|unknown|data_loss|deadline_exceeded"}[5m])
+              or (rate(granary_api_requests_total{code="unavailable"}[5m]) unless on (job) min_over_time(granary_bucket_available[5m]) == 0)
+          ) / sum by (job) (rate(granary_api_requests_total[5m])) > 0.05
+            unless on (job) min_over_time(granary_postgres_writable[5m]) == 0
         for: 2m
         labels:
           severity: critical
@@ -204,6 +226,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit."
           runbook_url: docs/runbooks/memory-high.md
+
+      - alert: GranaryCertificateExpiring
+        expr: min by (job, certificate) (granary_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A TLS certificate ({{ $labels.certificate }}) expires in less than 14 days, or has expired."
+          runbook_url: docs/runbooks/certificate-expiring.md
+
+      - alert: GranaryReloadRefused
+        # A certificate and its key may be replaced one after the other.
+        expr: count by (job, files) (granary_changed_files_refused == 1)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Changed certificate or key files ({{ $labels.files }}) are invalid. Affected nodes: {{ $value }}."
+          runbook_url: docs/runbooks/reload-refused.md
 
       - alert: GranaryNotScraped
         expr: up{job="granary"} == 0

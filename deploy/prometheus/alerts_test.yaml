@@ -120,7 +120,7 @@ tests:
       - {series: 'granary_cluster_paused{job="granary", instance="n1"}', values: '0x10 1x50'}
       - {series: 'granary_embedding_away{job="granary", instance="n1"}', values: '0x10 1x50'}
       - {series: 'granary_breaker_open{job="granary", instance="n1", service="external_api", operation="embedding"}', values: '0x10 1x50'}
-      - {series: 'granary_breaker_open{job="granary", instance="n1", service="database", operation="commits"}', values: '0x10 1x50'}
+      - {series: 'granary_breaker_open{job="granary", instance="n1", service="cache", operation="get"}', values: '0x10 1x50'}
       - {series: 'granary_breaker_open{job="granary", instance="n1", service="vector_store", operation="search"}', values: '0x10 1x50'}
       - {series: 'granary_breaker_failed_checks{job="granary", instance="n1", service="vector_store", operation="search"}', values: '0x10 4+55x50'}
     alert_rule_test:
@@ -134,8 +134,8 @@ tests:
       - eval_time: 32m
         alertname: GranaryServiceAway
         exp_alerts:
-          - exp_labels: {job: granary, instance: n1, service: database, operation: commits, severity: warning}
-            exp_annotations: {summary: 'The circuit breaker for database (commits) is open on n1.', runbook_url: docs/runbooks/service-unavailable.md}
+          - exp_labels: {job: granary, instance: n1, service: cache, operation: get, severity: warning}
+            exp_annotations: {summary: 'The circuit breaker for cache (get) is open on n1.', runbook_url: docs/runbooks/service-unavailable.md}
       - {eval_time: 14m, alertname: GranaryEmbeddingAway, exp_alerts: []}
       - eval_time: 32m
         alertname: GranaryEmbeddingAway
@@ -196,10 +196,8 @@ tests:
       - eval_time: 20m
         alertname: GranaryBucketFailing
         exp_alerts:
-          - exp_labels: {job: granary, instance: n1, severity: warning}
-            exp_annotations: {summary: 'n1 cannot use the bucket, or has found a source file missing.', runbook_url: docs/runbooks/bucket-failing.md}
-          - exp_labels: {job: granary, instance: n2, severity: warning}
-            exp_annotations: {summary: 'n2 cannot use the bucket, or has found a source file missing.', runbook_url: docs/runbooks/bucket-failing.md}
+          - exp_labels: {job: granary, severity: warning}
+            exp_annotations: {summary: 'The bucket is unavailable, or a source file is missing. Affected nodes: 3.', runbook_url: docs/runbooks/bucket-failing.md}
 
   - name: a backup that is late by a whole interval
     interval: 1m
@@ -281,3 +279,71 @@ tests:
         exp_alerts:
           - exp_labels: {job: granary, severity: warning}
             exp_annotations: {summary: 'The average user rating is 3.4 of 5.', runbook_url: docs/runbooks/satisfaction-low.md}
+
+  - name: a bucket outage raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'granary_bucket_available{job="granary", instance="n1"}', values: '1x10 0x59 1x20'}
+      - {series: 'granary_bucket_available{job="granary", instance="n2"}', values: '1x10 0x59 1x20'}
+      - {series: 'granary_breaker_open{job="granary", instance="n1", service="bucket", operation="sources"}', values: '0x10 1x59 0x20'}
+      - {series: 'granary_erasure_failures_total{job="granary", instance="n1", target="tenant"}', values: '0x10 1+1x59 60x20'}
+      - {series: 'granary_backup_age_seconds{job="granary", instance="n1"}', values: '0+60x72 0x18'}
+      - {series: 'granary_backup_interval_seconds{job="granary", instance="n1"}', values: '600x90'}
+      - {series: 'granary_api_requests_total{job="granary", instance="n1", method="m", code="unavailable"}', values: '0x10 9+9x59 540x20'}
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: GranaryBucketFailing
+        exp_alerts:
+          - exp_labels: {job: granary, severity: warning}
+            exp_annotations: {summary: 'The bucket is unavailable, or a source file is missing. Affected nodes: 2.', runbook_url: docs/runbooks/bucket-failing.md}
+      - {eval_time: 65m, alertname: GranaryServiceAway, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryErasureFailing, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryBackupStale, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryErrorRateHigh, exp_alerts: []}
+      - {eval_time: 74m, alertname: GranaryErrorRateHigh, exp_alerts: []}
+
+  - name: a database outage raises one alert, also for a node without requests
+    interval: 1m
+    input_series:
+      - {series: 'granary_postgres_writable{job="granary", instance="n1"}', values: '1x10 0x59 1x20'}
+      - {series: 'granary_postgres_writable{job="granary", instance="n2"}', values: '1x3 0 1x5 0x59 1x20'}
+      - {series: 'granary_audit_lag_seconds{job="granary", instance="n1"}', values: '0x10 60+60x59 0x20'}
+      - {series: 'granary_breaker_open{job="granary", instance="n1", service="database", operation="commits"}', values: '0x10 1x59 0x20'}
+      - {series: 'granary_erasure_failures_total{job="granary", instance="n1", target="tenant"}', values: '0x10 1+1x59 60x20'}
+      - {series: 'granary_backup_age_seconds{job="granary", instance="n1"}', values: '0+60x72 0x18'}
+      - {series: 'granary_backup_interval_seconds{job="granary", instance="n1"}', values: '600x90'}
+      - {series: 'granary_api_requests_total{job="granary", instance="n1", method="m", code="unavailable"}', values: '0x10 9+9x59 540x20'}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: GranaryDatabaseDown, exp_alerts: []}
+      - eval_time: 14m
+        alertname: GranaryDatabaseDown
+        exp_alerts:
+          - exp_labels: {job: granary, severity: critical}
+            exp_annotations: {summary: 'The database is unavailable or rejects writes. Affected nodes: 2.', runbook_url: docs/runbooks/database-down.md}
+      - {eval_time: 65m, alertname: GranaryAuditBacklog, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryServiceAway, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryErasureFailing, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryBackupStale, exp_alerts: []}
+      - {eval_time: 65m, alertname: GranaryErrorRateHigh, exp_alerts: []}
+      - {eval_time: 74m, alertname: GranaryErrorRateHigh, exp_alerts: []}
+
+  - name: certificates that expire, and files that are refused
+    interval: 1m
+    input_series:
+      - {series: 'granary_certificate_expiry_timestamp_seconds{job="granary", instance="n1", certificate="nodes"}', values: '1000000x90'}
+      - {series: 'granary_certificate_expiry_timestamp_seconds{job="granary", instance="n2", certificate="nodes"}', values: '1000000x90'}
+      - {series: 'granary_certificate_expiry_timestamp_seconds{job="granary", instance="n1", certificate="api"}', values: '1300000x90'}
+      - {series: 'granary_changed_files_refused{job="granary", instance="n1", files="api"}', values: '0 1x2 0x10 1x30'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: GranaryCertificateExpiring, exp_alerts: []}
+      - eval_time: 70m
+        alertname: GranaryCertificateExpiring
+        exp_alerts:
+          - exp_labels: {job: granary, certificate: nodes, severity: warning}
+            exp_annotations: {summary: 'A TLS certificate (nodes) expires in less than 14 days, or has expired.', runbook_url: docs/runbooks/certificate-expiring.md}
+      - {eval_time: 12m, alertname: GranaryReloadRefused, exp_alerts: []}
+      - eval_time: 30m
+        alertname: GranaryReloadRefused
+        exp_alerts:
+          - exp_labels: {job: granary, files: api, severity: warning}
+            exp_annotations: {summary: 'Changed certificate or key files (api) are invalid. Affected nodes: 1.', runbook_url: docs/runbooks/reload-refused.md}

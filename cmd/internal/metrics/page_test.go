@@ -64,7 +64,7 @@ func gatherAll(t *testing.T) []*dto.MetricFamily {
 	t.Helper()
 	r := whole(t)
 	err := errors.Join(r.Disk(nil), r.Recovery(func() bool { return false }, func() int64 { return 0 }), r.Files("api", func() bool { return false }), r.Certificate("api", time.Now),
-		r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
+		r.DatabaseWritable(func() bool { return true }), r.Bucket(func() bucket.Stats { return bucket.Stats{} }),
 		r.Backups(time.Hour, func() backup.Status { return backup.Status{} }),
 		r.Tracing(func() otlp.Stats { return otlp.Stats{} }), r.Usage(func() report.Recent { return report.Recent{} }))
 	if err != nil {

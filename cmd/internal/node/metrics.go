@@ -114,7 +114,7 @@ func (n *Node) MetricsAddr() net.Addr { return n.metricsAddr }
 func (n *Node) countStore() error {
 	err := errors.Join(n.metrics.Encryption(n.sealed.Stats), n.metrics.Disk(n.full))
 	if n.database != nil {
-		err = errors.Join(err, n.metrics.Database(n.database.Stats))
+		err = errors.Join(err, n.metrics.Database(n.database.Stats), n.metrics.DatabaseWritable(n.isDatabaseWritable))
 	}
 	n.store = countedStore{n.store, n.metrics.Appends}
 	return err
