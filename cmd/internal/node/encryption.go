@@ -162,3 +162,6 @@ func syncDir(path string) error {
 	}
 	return errors.Join(dir.Sync(), dir.Close())
 }
+
+// Store returns the node's store, which decrypts what it reads. Tests inspect it.
+func (n *Node) Store() *sealed.Store { return n.sealed }

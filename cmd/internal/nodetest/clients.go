@@ -17,30 +17,31 @@ import (
 
 // Clients are typed clients of one server under one token.
 type Clients struct {
-	Token     string
-	KBs       granaryv1connect.KnowledgeBaseServiceClient
-	Documents granaryv1connect.DocumentServiceClient
-	Files     granaryv1connect.FileServiceClient
-	Sites     granaryv1connect.SiteServiceClient
-	Drafts    granaryv1connect.DraftServiceClient
-	Quality   granaryv1connect.QualityServiceClient
-	Search    granaryv1connect.SearchServiceClient
-	Answers   granaryv1connect.AskServiceClient
-	Events    granaryv1connect.EventServiceClient
-	Tenants   granaryv1connect.TenantServiceClient
-	Webhooks  granaryv1connect.WebhookServiceClient
-	Access    granaryv1connect.AccessServiceClient
-	Rules     granaryv1connect.AccessRuleServiceClient
-	Groups    granaryv1connect.GroupServiceClient
-	Archives  granaryv1connect.ArchiveServiceClient
-	Erasures  granaryv1connect.ErasureServiceClient
-	Cluster   granaryv1connect.ClusterServiceClient
-	Bucket    granaryv1connect.BucketServiceClient
-	Backups   granaryv1connect.BackupServiceClient
-	Keys      granaryv1connect.EncryptionServiceClient
-	Admin     granaryv1connect.TenantAdminServiceClient // of all tenants, for operators
-	Audit     granaryv1connect.AuditServiceClient
-	Audits    granaryv1connect.AuditAdminServiceClient // of all tenants, for operators
+	Token      string
+	KBs        granaryv1connect.KnowledgeBaseServiceClient
+	Documents  granaryv1connect.DocumentServiceClient
+	Files      granaryv1connect.FileServiceClient
+	Sites      granaryv1connect.SiteServiceClient
+	Connectors granaryv1connect.ConnectorServiceClient
+	Drafts     granaryv1connect.DraftServiceClient
+	Quality    granaryv1connect.QualityServiceClient
+	Search     granaryv1connect.SearchServiceClient
+	Answers    granaryv1connect.AskServiceClient
+	Events     granaryv1connect.EventServiceClient
+	Tenants    granaryv1connect.TenantServiceClient
+	Webhooks   granaryv1connect.WebhookServiceClient
+	Access     granaryv1connect.AccessServiceClient
+	Rules      granaryv1connect.AccessRuleServiceClient
+	Groups     granaryv1connect.GroupServiceClient
+	Archives   granaryv1connect.ArchiveServiceClient
+	Erasures   granaryv1connect.ErasureServiceClient
+	Cluster    granaryv1connect.ClusterServiceClient
+	Bucket     granaryv1connect.BucketServiceClient
+	Backups    granaryv1connect.BackupServiceClient
+	Keys       granaryv1connect.EncryptionServiceClient
+	Admin      granaryv1connect.TenantAdminServiceClient // of all tenants, for operators
+	Audit      granaryv1connect.AuditServiceClient
+	Audits     granaryv1connect.AuditAdminServiceClient // of all tenants, for operators
 }
 
 // Dial makes clients of a server. watch, if given, is told the path of each request.
@@ -50,30 +51,31 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 	t.Cleanup(tr.CloseIdleConnections)
 	client := connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: bearer{tr, token, watch}}, url))
 	return &Clients{
-		Token:     token,
-		KBs:       granaryv1connect.NewKnowledgeBaseServiceClient(client),
-		Documents: granaryv1connect.NewDocumentServiceClient(client),
-		Files:     granaryv1connect.NewFileServiceClient(client),
-		Sites:     granaryv1connect.NewSiteServiceClient(client),
-		Drafts:    granaryv1connect.NewDraftServiceClient(client),
-		Quality:   granaryv1connect.NewQualityServiceClient(client),
-		Search:    granaryv1connect.NewSearchServiceClient(client),
-		Answers:   granaryv1connect.NewAskServiceClient(client),
-		Events:    granaryv1connect.NewEventServiceClient(client),
-		Tenants:   granaryv1connect.NewTenantServiceClient(client),
-		Webhooks:  granaryv1connect.NewWebhookServiceClient(client),
-		Access:    granaryv1connect.NewAccessServiceClient(client),
-		Rules:     granaryv1connect.NewAccessRuleServiceClient(client),
-		Groups:    granaryv1connect.NewGroupServiceClient(client),
-		Archives:  granaryv1connect.NewArchiveServiceClient(client),
-		Erasures:  granaryv1connect.NewErasureServiceClient(client),
-		Cluster:   granaryv1connect.NewClusterServiceClient(client),
-		Bucket:    granaryv1connect.NewBucketServiceClient(client),
-		Backups:   granaryv1connect.NewBackupServiceClient(client),
-		Keys:      granaryv1connect.NewEncryptionServiceClient(client),
-		Admin:     granaryv1connect.NewTenantAdminServiceClient(client),
-		Audit:     granaryv1connect.NewAuditServiceClient(client),
-		Audits:    granaryv1connect.NewAuditAdminServiceClient(client),
+		Token:      token,
+		KBs:        granaryv1connect.NewKnowledgeBaseServiceClient(client),
+		Documents:  granaryv1connect.NewDocumentServiceClient(client),
+		Files:      granaryv1connect.NewFileServiceClient(client),
+		Sites:      granaryv1connect.NewSiteServiceClient(client),
+		Connectors: granaryv1connect.NewConnectorServiceClient(client),
+		Drafts:     granaryv1connect.NewDraftServiceClient(client),
+		Quality:    granaryv1connect.NewQualityServiceClient(client),
+		Search:     granaryv1connect.NewSearchServiceClient(client),
+		Answers:    granaryv1connect.NewAskServiceClient(client),
+		Events:     granaryv1connect.NewEventServiceClient(client),
+		Tenants:    granaryv1connect.NewTenantServiceClient(client),
+		Webhooks:   granaryv1connect.NewWebhookServiceClient(client),
+		Access:     granaryv1connect.NewAccessServiceClient(client),
+		Rules:      granaryv1connect.NewAccessRuleServiceClient(client),
+		Groups:     granaryv1connect.NewGroupServiceClient(client),
+		Archives:   granaryv1connect.NewArchiveServiceClient(client),
+		Erasures:   granaryv1connect.NewErasureServiceClient(client),
+		Cluster:    granaryv1connect.NewClusterServiceClient(client),
+		Bucket:     granaryv1connect.NewBucketServiceClient(client),
+		Backups:    granaryv1connect.NewBackupServiceClient(client),
+		Keys:       granaryv1connect.NewEncryptionServiceClient(client),
+		Admin:      granaryv1connect.NewTenantAdminServiceClient(client),
+		Audit:      granaryv1connect.NewAuditServiceClient(client),
+		Audits:     granaryv1connect.NewAuditAdminServiceClient(client),
 	}
 }
 

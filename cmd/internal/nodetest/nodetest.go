@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/storage/embeddedtest"
+	"granary.dev/granary/storage/sealed"
 )
 
 // Main runs a package's tests, then what must end after them, and fails if they
@@ -179,3 +180,6 @@ func (s *Server) Restart() {
 
 // Logged tells whether the node has logged a line with all of these texts.
 func (s *Server) Logged(texts ...string) bool { return s.logs.has(texts) }
+
+// Store returns the node's store, which decrypts what it reads.
+func (s *Server) Store() *sealed.Store { return s.node.Store() }
