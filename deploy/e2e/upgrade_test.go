@@ -20,7 +20,7 @@ import (
 
 var (
 	upgradeFrom   = flag.String("upgrade.from", "", "the program of the release before, which make test-upgrade builds")
-	upgradeFormat = flag.Int("upgrade.format", kb.FormatSecond, "the newest format that it knows")
+	upgradeFormat = flag.Int("upgrade.format", kb.FormatThird, "the newest format that it knows")
 )
 
 // H3: the nodes of a cluster are replaced one after the other by those of the next release, and
