@@ -3,6 +3,7 @@ package actors_test
 import (
 	"bytes"
 	"database/sql"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,4 +140,30 @@ func (w *world) tamper(query string) {
 	if n, err := r.RowsAffected(); err != nil || n == 0 {
 		w.t.Fatalf("%d rows were changed, %v", n, err)
 	}
+}
+
+func TestAnOutdatedSnapshotIsReplacedByTheJournal_M4(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{}, func(t *testing.T, w *world) {
+		c := w.kb("notes")
+		if _, err := c.create(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.add("a", page("alpha", 3)); err != nil {
+			t.Fatal(err)
+		}
+		c.ready("a")
+		w.stop()
+		// An earlier release's snapshot of a knowledge base whose rules have changed. It lacks the document.
+		f, head, err := w.disk.Acquire(t.Context(), identity("notes"), journal.Claim{Node: "old"})
+		if err == nil {
+			state := fmt.Appendf(nil, `{"format":1,"phase":1,"listed":true,"revision":%d,"access":{"revision":1}}`, head)
+			err = w.disk.SaveSnapshot(t.Context(), f, journal.Snapshot{Seq: head, State: state, Hash: w.owner("notes").Hash})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.start()
+		c.ready("a")
+	})
 }

@@ -97,7 +97,10 @@ func (c *client) mirrored() map[string]string {
 	out := make(map[string]string)
 	for _, d := range c.documents() {
 		rule := c.must(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetAccessRule{GetAccessRule: &granaryv1.GetAccessRuleRequest{Id: d.GetAccess().GetId()}}})
-		readers := strings.ReplaceAll(fmt.Sprint(rule.GetAccessRule().GetAllow()[0].GetPrincipals()), driveGroups, "")
+		var readers string
+		for _, list := range rule.GetAccessRule().GetAllow() {
+			readers += strings.ReplaceAll(fmt.Sprint(list.GetPrincipals()), driveGroups, "")
+		}
 		out[strings.TrimPrefix(d.GetOrigin(), "connector://drive/")] = fmt.Sprint(d.GetDisplayName(), " ", d.GetSourceUrl(), " ", d.GetSha256(), " ", readers)
 	}
 	return out
@@ -278,8 +281,8 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 
 		d.put("0", driveFile{"docs/0.txt", "new text", []string{"user:bob"}})
 		d.failWith(failingAt("fetch", errOutage))
-		if run := c.run(false, true); run.GetFailedCount() != 1 || run.GetAccessChangedCount() != 1 || !strings.HasSuffix(c.mirrored()["0"], "[user:bob]") {
-			t.Errorf("a permission change must not wait for the fetch: %v, %v", run, c.mirrored())
+		if run := c.run(false, true); run.GetFailedCount() != 1 || run.GetAccessChangedCount() != 1 || !strings.HasSuffix(c.mirrored()["0"], "[group:ops][user:bob]") {
+			t.Errorf("a revocation must not wait for the fetch, and a grant must: %v, %v", run, c.mirrored())
 		}
 		d.failWith(failingAt("group", errOutage))
 		if c.run(false, true); w.members("ops") != "" {

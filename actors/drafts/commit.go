@@ -28,13 +28,13 @@ func (m *Manager) RemoveCommitted(id string) {
 
 // LockForCommit loads a draft and verifies that its source blobs exist, so that they cannot fail the
 // knowledge base's commit. On success the caller holds the write lock and must call unlock.
-func (m *Manager) LockForCommit(caller context.Context, id string) (draft *kb.Draft, unlock func(), err error) {
+func (m Session) LockForCommit(caller context.Context, id string) (draft *kb.Draft, unlock func(), err error) {
 	ctx, cancel := m.WithCaller(caller)
 	defer cancel()
 	if unlock, err = m.lock(ctx); err != nil {
 		return nil, nil, err
 	}
-	if draft, err = m.find(ctx, id); err == nil {
+	if draft, err = m.findWhole(ctx, id); err == nil {
 		err = m.checkSources(ctx, draft)
 	}
 	if err != nil {

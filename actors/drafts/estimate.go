@@ -34,7 +34,7 @@ func (r *Reader) Estimate(ctx context.Context, q *granaryv1.EstimateDraftRequest
 	if err != nil {
 		return nil, err
 	}
-	d, err := r.find(ctx, id)
+	d, err := r.findWhole(ctx, id)
 	unlock()
 	if err != nil {
 		return nil, err

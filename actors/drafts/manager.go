@@ -114,7 +114,7 @@ func (m *Manager) registerDraft(ctx context.Context, draft string, until time.Ti
 }
 
 // Create creates a draft. A retry with the same idempotency key returns the same draft.
-func (m *Manager) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, principal, key string) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, principal, key string) (*nodev1.KnowledgeBaseReply, error) {
 	if key != "" {
 		sum := sha256.Sum256([]byte(principal + "\x00" + key))
 		key = hex.EncodeToString(sum[:])
@@ -149,7 +149,7 @@ func (m *Manager) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, p
 }
 
 // Get returns a draft with its sources.
-func (m *Manager) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
@@ -163,7 +163,7 @@ func (m *Manager) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev
 }
 
 // List returns all drafts, without their sources.
-func (m *Manager) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
 	ids, err := m.registerDraft(ctx, "", time.Time{})
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (m *Manager) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) 
 		draft, err := m.find(ctx, id)
 		switch {
 		case err == nil:
-			drafts = append(drafts, draft)
+			drafts = append(drafts, draft.Without(m.hides))
 		case !kb.Is(err, kb.ReasonDraftNotFound):
 			return nil, err
 		}
@@ -193,7 +193,7 @@ func (m *Manager) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) 
 
 // Add adds a source to a draft, or replaces the source that it matches. room is the tenant's
 // storage quota in bytes.
-func (m *Manager) Add(ctx context.Context, id string, s *kb.DraftSource, room int64) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Add(ctx context.Context, id string, s *kb.DraftSource, room int64) (*nodev1.KnowledgeBaseReply, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (m *Manager) Add(ctx context.Context, id string, s *kb.DraftSource, room in
 	if err != nil {
 		return nil, err
 	}
-	replaced, err := draft.Put(s, room)
+	replaced, err := draft.Put(s, room, m.hides)
 	if err == nil {
 		err = m.save(ctx, draft)
 	}
@@ -218,7 +218,7 @@ func (m *Manager) Add(ctx context.Context, id string, s *kb.DraftSource, room in
 }
 
 // Remove removes a source from a draft.
-func (m *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequest) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequest) (*nodev1.KnowledgeBaseReply, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
@@ -228,7 +228,11 @@ func (m *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequ
 	if err != nil {
 		return nil, err
 	}
-	removed, err := draft.Remove(wire.ResourceID(r.GetName()))
+	id := wire.ResourceID(r.GetName())
+	if _, err := draft.Without(m.hides).Find(id); err != nil {
+		return nil, err
+	}
+	removed, err := draft.Remove(id)
 	if err == nil {
 		err = m.save(ctx, draft)
 	}
@@ -240,13 +244,13 @@ func (m *Manager) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequ
 }
 
 // Delete deletes a draft with its sources.
-func (m *Manager) Delete(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+func (m Session) Delete(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	draft, err := m.find(ctx, ID(r.GetName()))
+	draft, err := m.findWhole(ctx, ID(r.GetName()))
 	if err == nil {
 		err = m.deleteDraft(ctx, draft)
 	}

@@ -64,7 +64,7 @@ func (r *Reader) awaitSource(ctx context.Context, draft, id string) (*kb.DraftSo
 	d, err := r.find(ctx, draft)
 	var s *kb.DraftSource
 	if err == nil {
-		s, err = d.Find(id)
+		s, err = d.Without(r.hides).Find(id)
 	}
 	unlock()
 	if err != nil {

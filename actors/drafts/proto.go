@@ -20,8 +20,9 @@ func ID(name string) string {
 
 func (m *Manager) draftName(id string) string { return wire.KBName(m.id.ID) + "/drafts/" + id }
 
-// draftReply returns the reply that shows a draft with its sources.
-func (m *Manager) draftReply(draft *kb.Draft) *nodev1.KnowledgeBaseReply {
+// draftReply returns the reply that shows a draft with its visible sources.
+func (m Session) draftReply(draft *kb.Draft) *nodev1.KnowledgeBaseReply {
+	draft = draft.Without(m.hides)
 	out := m.draftProto(draft)
 	for _, s := range draft.Sources {
 		out.Sources = append(out.Sources, m.sourceProto(draft.ID, s))

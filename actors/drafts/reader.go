@@ -25,7 +25,7 @@ import (
 // a slot of the tenant. Its work may outlive its call. The results are saved with the draft for the next
 // call.
 type Reader struct {
-	*Manager
+	Session
 	job       ingest.Job // template for parsing and forecasting
 	newPermit func(lost func()) *sched.Permit
 	overrides settings.ChunkingConfig // chunking settings of the call
@@ -58,8 +58,8 @@ type ReaderOptions struct {
 }
 
 // NewReader returns a reader for one call. Call [Reader.Finish] after the reply.
-func (m *Manager) NewReader(o ReaderOptions) *Reader {
-	return &Reader{Manager: m, overrides: o.Chunking, resolve: o.Resolve, maxRuns: o.MaxRuns, judge: o.Judge,
+func (m Session) NewReader(o ReaderOptions) *Reader {
+	return &Reader{Session: m, overrides: o.Chunking, resolve: o.Resolve, maxRuns: o.MaxRuns, judge: o.Judge,
 		job: ingest.Job{Pipeline: m.cfg.Pipeline, Model: o.Model, Scope: m.scope, KB: m.id.ID, MaxSlots: o.MaxSlots, Report: func(any) {}},
 		newPermit: func(lost func()) *sched.Permit {
 			return m.cfg.Permits.NewPermit(o.PermitKey, m.id.ID, kb.PendingKeywordIndex, o.MaxRuns, lost)

@@ -86,11 +86,47 @@ func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 	if m.state, err = c.grain.Restore(snap.State); err != nil {
 		return err
 	}
+	if s, ok := m.state.(outdatedState); ok && s.Outdated() && c.refold(ctx, m) {
+		return nil
+	}
 	m.snapshot = snap.Seq
 	chain := journal.Chain{Seq: snap.Seq, Hash: snap.Hash}
 	err = c.replay(ctx, m.state, &chain, m.head)
 	m.hash = chain.Hash
 	return err
+}
+
+// outdatedState is a [State] whose snapshots from earlier releases may lack something that follows from the events.
+type outdatedState interface {
+	State
+	Outdated() bool
+	ResetTo(revision int64)
+}
+
+// refoldTimeout leaves half of a load's time for the snapshot.
+const refoldTimeout = loadTimeout / 2
+
+// refold builds the state from the whole journal, and reports whether it did. If not, the grain still opens.
+func (c *Core) refold(ctx context.Context, m *loadedMsg) bool {
+	ctx, cancel := context.WithTimeout(ctx, refoldTimeout)
+	defer cancel()
+	owner, err := c.cfg.Store.Owner(ctx, c.id)
+	var state State
+	if err == nil {
+		state, err = c.grain.Restore(nil)
+	}
+	chain := journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}
+	if err == nil {
+		state.(outdatedState).ResetTo(owner.Erased)
+		err = c.replay(ctx, state, &chain, m.head)
+	}
+	if err != nil {
+		c.cfg.Logger.Warn("failed to replay the journal; earlier access rules do not protect the text that was replaced before the upgrade",
+			"grain", c.id.String(), "error", err)
+		return false
+	}
+	m.state, m.snapshot, m.hash = state, owner.Erased, chain.Hash
+	return true
 }
 
 // attributeLoadError returns [journal.ErrFenced] if the grain was taken over during a failed load, and

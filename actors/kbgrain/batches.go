@@ -142,6 +142,9 @@ func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edi
 	switch {
 	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_RETRY && (d.State == kb.StateFailed || d.State == kb.StateCancelled),
 		action == granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS && d.State.Terminal():
+		if d.Source.Erased() {
+			return nil, nil
+		}
 		return k.Reprocess(d.ID, nil)
 	case action == granaryv1.DocumentAction_DOCUMENT_ACTION_CANCEL && d.State.Pending():
 		return k.Cancel(d.ID)

@@ -76,6 +76,11 @@ func (g *kbGrain) getText(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Text{Text: out}}
 	}
 	v := readableVersion(m, d, r.GetVersion())
+	g.asCaller(m, func() {
+		if v != 0 && g.kb.Access.HidesVersion(d, v) {
+			v = 0 // as for a version that is not retained
+		}
+	})
 	live := cmp.Or(d.FormerContent(v).Live, d.Live)
 	if v != 0 && (live == nil || live.Version != v) {
 		if rows, ok := g.texts.find(d.ID, v); ok {

@@ -80,11 +80,15 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	v := readableVersion(m, d, r.GetVersion())
 	previous := d.FormerContent(v)
 	switch {
+	case d.Source.Erased() && (v == 0 || v == d.Version):
+		return wire.ErrorReply(kb.ErasedSourceError(d))
+	case g.kb.Documents.HasMembers(d.ID) && g.kb.Access.ClosedArchives()[d.ID]:
+		return wire.ErrorReply(kb.ClosedArchiveError(d.ID))
 	case v == 0 || v == d.Version:
 		found = &nodev1.FoundSource{Blob: d.Source.Blob, Version: d.Version, MediaType: cmp.Or(d.Content.MediaType, d.MediaType)}
-	case d.Live != nil && v == d.Live.Version:
+	case d.Live != nil && v == d.Live.Version && d.Live.Blob != "":
 		found = &nodev1.FoundSource{Blob: d.Live.Blob, Version: v, MediaType: d.Live.MediaType}
-	case previous.Input != nil:
+	case previous.Input != nil && !previous.Input.Source.Erased() && !g.kb.Access.HidesVersion(d, v):
 		found = &nodev1.FoundSource{Blob: previous.Input.Source.Blob, Version: v, MediaType: previous.Live.MediaType}
 	default:
 		return wire.ErrorReply(kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonDocumentState,

@@ -24,7 +24,7 @@ func (g *kbGrain) commitDraft(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		if !g.requireExists(c) {
 			return
 		}
-		g.ensureWork().drafts.lockForCommit(c, dc, func(draft *kb.Draft) {
+		g.ensureWork().drafts.lockForCommit(c, m, dc, func(draft *kb.Draft) {
 			g.write(c, m, func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 				return g.decideCommitDraft(m.GetCommitDraft(), draft.Sources)
 			})
@@ -67,9 +67,9 @@ func (c *draftCommit) Reply(m proto.Message, err error) {
 
 // lockForCommit locks and reads the draft of dc, and then calls next on the mailbox. c is the call to reply to,
 // and wraps dc.
-func (s *draftSessions) lockForCommit(c grain.Call, dc *draftCommit, next func(*kb.Draft)) {
-	d := s.open()
-	dc.manager = d
+func (s *draftSessions) lockForCommit(c grain.Call, m *nodev1.KnowledgeBaseCall, dc *draftCommit, next func(*kb.Draft)) {
+	d := s.openFor(m)
+	dc.manager = d.Manager
 	s.tasks.begin()
 	ended := s.cfg.Pipeline.Runs.Begin(s.scope(), "drafts")
 	go func() {
@@ -83,7 +83,7 @@ func (s *draftSessions) lockForCommit(c grain.Call, dc *draftCommit, next func(*
 		dc.mu.Lock()
 		dc.unlock, dc.done = unlock, func() {
 			ended()
-			s.tasks.finish(func() { s.discardGarbage(d) })
+			s.tasks.finish(func() { s.discardGarbage(d.Manager) })
 		}
 		dc.mu.Unlock()
 		// If the activation ends first, the posted function never runs, but the manager's context ends.

@@ -32,7 +32,7 @@ type draftSessions struct {
 func draftsOf(g *kbGrain) *draftSessions { return &g.ensureWork().drafts }
 
 // draftTask is one call's work on drafts. It runs off the mailbox.
-type draftTask func(context.Context, *drafts.Manager) (*nodev1.KnowledgeBaseReply, error)
+type draftTask func(context.Context, drafts.Session) (*nodev1.KnowledgeBaseReply, error)
 
 // open returns the draft manager of this activation.
 func (s *draftSessions) open() *drafts.Manager {
@@ -40,6 +40,11 @@ func (s *draftSessions) open() *drafts.Manager {
 		s.manager = drafts.NewManager(s.tasks.context(), s.cfg.Drafts, s.ID(), s.scope())
 	}
 	return s.manager
+}
+
+// openFor returns the drafts as a caller sees them.
+func (s *draftSessions) openFor(m *nodev1.KnowledgeBaseCall) drafts.Session {
+	return s.open().As(s.kb.Access.Policy(), s.readerOf(m.GetHeader()))
 }
 
 // close cancels all work on drafts. Waiting callers learn that the knowledge base has moved or is gone.
@@ -50,12 +55,12 @@ func (s *draftSessions) close() {
 }
 
 // run runs a task and replies with its result. It then calls cleanup, unless that is nil.
-func (s *draftSessions) run(c grain.Call, task draftTask, cleanup func()) {
-	d, revision := s.open(), s.Committed()
+func (s *draftSessions) run(c grain.Call, m *nodev1.KnowledgeBaseCall, task draftTask, cleanup func()) {
+	d, revision := s.openFor(m), s.Committed()
 	s.tasks.begin()
 	ended := s.cfg.Pipeline.Runs.Begin(s.scope(), "drafts")
 	go func() {
-		defer s.tasks.finish(func() { s.discardGarbage(d) })
+		defer s.tasks.finish(func() { s.discardGarbage(d.Manager) })
 		defer ended()
 		ctx, cancel := d.WithCaller(c.Context())
 		defer cancel()
@@ -79,7 +84,7 @@ func (s *draftSessions) discardGarbage(d *drafts.Manager) {
 }
 
 // read runs a task that parses a draft's sources, with the current settings and an optional chunking override.
-func (s *draftSessions) read(c grain.Call, chunking *granaryv1.ChunkingConfig, task func(context.Context, *drafts.Reader) (*nodev1.KnowledgeBaseReply, error)) {
+func (s *draftSessions) read(c grain.Call, m *nodev1.KnowledgeBaseCall, chunking *granaryv1.ChunkingConfig, task func(context.Context, *drafts.Reader) (*nodev1.KnowledgeBaseReply, error)) {
 	override, err := s.settings.chunkingOverride(chunking)
 	if err != nil {
 		s.reply(c, wire.ErrorReply(err))
@@ -90,8 +95,8 @@ func (s *draftSessions) read(c grain.Call, chunking *granaryv1.ChunkingConfig, t
 	if override != nil {
 		o.Chunking = *override
 	}
-	reader := s.open().NewReader(o)
-	s.run(c, func(ctx context.Context, _ *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+	reader := s.openFor(m).NewReader(o)
+	s.run(c, m, func(ctx context.Context, _ drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return task(ctx, reader)
 	}, reader.Finish)
 }
@@ -135,31 +140,31 @@ func draftWork(next handler) handler {
 }
 
 func (s *draftSessions) get(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+	s.run(c, m, func(ctx context.Context, d drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Get(ctx, m.GetGetDraft())
 	}, nil)
 }
 
-func (s *draftSessions) list(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
-	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+func (s *draftSessions) list(c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	s.run(c, m, func(ctx context.Context, d drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return d.List(ctx)
 	}, nil)
 }
 
 func (s *draftSessions) removeSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+	s.run(c, m, func(ctx context.Context, d drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Remove(ctx, m.GetRemoveDraftSource())
 	}, nil)
 }
 
 func (s *draftSessions) delete(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+	s.run(c, m, func(ctx context.Context, d drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Delete(ctx, m.GetDeleteDraft())
 	}, nil)
 }
 
 func (s *draftSessions) create(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+	s.run(c, m, func(ctx context.Context, d drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Create(ctx, m.GetCreateDraft(), m.GetHeader().GetPrincipal(), m.GetHeader().GetIdempotencyKey())
 	}, nil)
 }
@@ -175,19 +180,19 @@ func (g *kbGrain) addDraftSource(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, wire.ErrorReply(err))
 		return
 	}
-	g.work.drafts.run(c, func(ctx context.Context, d *drafts.Manager) (*nodev1.KnowledgeBaseReply, error) {
+	g.work.drafts.run(c, m, func(ctx context.Context, d drafts.Session) (*nodev1.KnowledgeBaseReply, error) {
 		return d.Add(ctx, drafts.ID(r.GetParent()), source, q.Limits.StorageBytes)
 	}, nil)
 }
 
 func (s *draftSessions) preview(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.read(c, m.GetPreviewDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+	s.read(c, m, m.GetPreviewDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
 		return r.Preview(ctx, m.GetPreviewDraft())
 	})
 }
 
 func (s *draftSessions) estimate(c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	s.read(c, m.GetEstimateDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
+	s.read(c, m, m.GetEstimateDraft().GetChunking(), func(ctx context.Context, r *drafts.Reader) (*nodev1.KnowledgeBaseReply, error) {
 		return r.Estimate(ctx, m.GetEstimateDraft())
 	})
 }

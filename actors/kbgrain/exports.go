@@ -37,6 +37,9 @@ type export struct {
 	pinned map[string]string // document id by blob
 	held   []string          // pinned blobs that have become garbage
 	timer  *time.Timer
+
+	closed   map[string]bool // archives with members that the caller may not see
+	closedAt int64           // revision of the policy that closed is from
 }
 
 func (e *exports) idle() bool   { return len(e.open) == 0 }
@@ -47,9 +50,9 @@ func (e *exports) has(id string) bool { return e.open[id] != nil }
 // begin starts an export and returns its id.
 func (e *exports) begin() string {
 	id, now := uuid.NewString(), e.cfg.Now()
-	x := &export{pinned: make(map[string]string), policy: e.kb.Access.Policy()}
+	x := &export{pinned: make(map[string]string), policy: e.kb.Access.Policy(), closedAt: -1}
 	for d := range e.kb.Access.Visible {
-		if d.State != kb.StateDeleting && !e.kb.Documents.Expired(d, now) {
+		if d.State != kb.StateDeleting && !e.kb.Documents.Expired(d, now) && !d.Source.Erased() {
 			x.docs = append(x.docs, d)
 			x.pinned[d.Source.Blob] = d.ID
 		}
@@ -66,9 +69,12 @@ func (e *exports) begin() string {
 func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, last bool) {
 	x := e.open[id]
 	x.timer.Reset(exportTimeout)
+	if revision := e.kb.Access.Policy().Revision; x.closedAt != revision {
+		x.closed, x.closedAt = e.kb.Access.ClosedArchives(), revision
+	}
 	from, _ := slices.BinarySearchFunc(x.docs, after+1, func(d *kb.Document, seq int64) int { return cmp.Compare(d.CreatedSeq, seq) })
 	for bytes := 0; from < len(x.docs) && len(docs) < size && bytes <= maxRulePageBytes; from++ {
-		if d := x.docs[from]; !e.kb.Access.Hides(d) && !e.kb.Access.Hides(e.kb.Document(d.ID)) { // its rule may have changed since
+		if d := x.docs[from]; !x.closed[d.ID] && !e.kb.Access.Hides(d) && !e.kb.Access.Hides(e.kb.Document(d.ID)) { // its rule may have changed since
 			docs, bytes = append(docs, d), bytes+e.ruleOf(id, d).Size()
 		}
 	}
@@ -77,11 +83,11 @@ func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, l
 
 // ruleOf returns the lists that a document's rule had when an open export began.
 func (e *exports) ruleOf(id string, d *kb.Document) *kb.AccessRule {
-	return e.open[id].policy.Resolve(d.Access())
+	return e.open[id].policy.Resolve(d.SourceAccess())
 }
 
 func (e *exports) hasAccessRules(id string) bool {
-	return slices.ContainsFunc(e.open[id].docs, func(d *kb.Document) bool { return d.Rule != "" })
+	return slices.ContainsFunc(e.open[id].docs, func(d *kb.Document) bool { return d.SourceAccess() != nil })
 }
 
 // end closes an export and collects the garbage that it held.

@@ -34,12 +34,17 @@ func (h history) listDocumentEvents(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		h.reply(c, wire.ErrorReply(err))
 		return
 	}
+	var revisions []int64
+	h.asCaller(m, func() {
+		visible := h.kb.Access.HistoryFilter()
+		revisions = slices.DeleteFunc(d.History(), func(revision int64) bool { return !visible(d.ID, revision) })
+	})
 	h.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
-		stored, err := kbread.ReadEventsAscending(ctx, h.cfg.Store, h.ID(), d.History())
+		stored, err := kbread.ReadEventsAscending(ctx, h.cfg.Store, h.ID(), revisions)
 		if err != nil {
 			return nil, err
 		}
-		out := &granaryv1.ListDocumentEventsResponse{Truncated: stored[0].Seq != d.CreatedSeq}
+		out := &granaryv1.ListDocumentEventsResponse{Truncated: len(stored) == 0 || stored[0].Seq != d.CreatedSeq}
 		for _, e := range stored {
 			event, err := event.Decode(e.Type, e.Data)
 			if err != nil {

@@ -74,7 +74,7 @@ func (g *kbGrain) Resume(ctx actor.Context) {
 		g.ensureWork().rebuilder.resume()
 		g.Tell(&wakeMsg{})
 	}
-	if g.kb.Documents.Pending() == 0 && g.kb.Documents.Count(kb.StateDeleting) == 0 {
+	if g.kb.Documents.Pending() == 0 && g.kb.Documents.Count(kb.StateDeleting) == 0 && !g.kb.ErasedArchive() {
 		return
 	}
 	w := g.ensureWork()

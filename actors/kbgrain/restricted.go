@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -101,7 +102,7 @@ func (b *base) seesAll(h *nodev1.Header) bool {
 func (b *base) readerOf(h *nodev1.Header) *kb.Reader {
 	switch {
 	case !b.seesAll(h):
-		return wire.ReaderOf(h.GetReader())
+		return retrieval.WithScopeFilter(wire.ReaderOf(h.GetReader()), h.GetScopedCaller().GetFilter())
 	case h.GetAsUser() != nil:
 		return wire.ReaderOf(h.GetAsUser())
 	}
@@ -135,13 +136,18 @@ func (g *kbGrain) checkRestricted(m *nodev1.KnowledgeBaseCall) (err error) {
 func (g *kbGrain) decideAsCaller(m *nodev1.KnowledgeBaseCall, decide decider) (d decision, err error) {
 	reader := g.readerOf(m.GetHeader())
 	if reader == nil {
-		return decide(g, m)
+		if d, err = decide(g, m); err == nil {
+			err = g.kb.CheckMembers(d.events)
+		}
+		return d, err
 	}
 	if err := g.checkRestricted(m); err != nil {
 		return decision{}, err
 	}
 	g.kb.Access.As(reader, func() {
-		d, err = decide(g, m)
+		if d, err = decide(g, m); err == nil {
+			err = g.kb.CheckMembers(d.events)
+		}
 		for _, e := range d.events {
 			if g.kb.Access.Hides(g.kb.Document(kb.Subject(e))) {
 				d, err = decision{}, wholeKnowledgeBaseError()

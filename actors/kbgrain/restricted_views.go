@@ -21,7 +21,8 @@ func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
 	}
 	// A committed document may have a rule that the decided state has dropped.
 	policy := g.work.policies.committed(g.kb.Access.Policy(), g.Committed())
-	return retrieval.Access{Reader: reader, Policy: policy, Restricted: g.kb.Access.InUse() || policy.Revision != g.kb.Access.Policy().Revision}
+	restricted := g.kb.Access.InUse() || reader.Filter != nil && g.kb.Access.HoldsMetadata() || policy.Revision != g.kb.Access.Policy().Revision
+	return retrieval.Access{Reader: reader, Policy: policy, Restricted: restricted}
 }
 
 // countVisibleStale counts the documents that a search may show, and whose vectors are not from the serving model.

@@ -143,7 +143,7 @@ func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Wri
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
 	policy := g.kb.Access.Policy()
-	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, g.kb.Documents.WithMembers(events))
+	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, g.kb.WithMembers(events))
 	if err != nil {
 		return nil, err
 	}

@@ -115,7 +115,7 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 			}
 			changed[id] = e.After
 			ix.texts.Remove(e.Before)
-			if retrieval.IsSearchable(e.Before) && e.After != nil && e.Before.Rule != e.After.Rule {
+			if retrieval.IsSearchable(e.Before) && e.After != nil && e.Before.Access() != e.After.Access() {
 				ix.RuleChanges.Add(1)
 			}
 			if !retrieval.IsSearchable(e.After) {

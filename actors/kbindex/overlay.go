@@ -164,6 +164,10 @@ func (m *Manager) DropStaleOverlays(e kb.Event) {
 	switch e := e.(type) {
 	case *kb.DocumentDeleteRequested:
 		m.dropOverlays(func(o *overlayIndex) bool { return o.last.Docs[e.ID] != nil })
+	case *kb.DocumentAccessChanged: // only the overlay knows the rule of a document whose newest version has no text
+		if !retrieval.IsSearchable(m.host.State().Document(e.ID)) {
+			m.dropOverlays(func(o *overlayIndex) bool { return o.last.Docs[e.ID] != nil })
+		}
 	case *kb.VersionsExpired:
 		m.dropOverlays(func(o *overlayIndex) bool {
 			return o.key.revision != 0 && o.key.revision < m.host.State().Versions.OldestRevision()

@@ -81,19 +81,23 @@ func (ix *Index) ruleOf(id string) (rule *kb.AccessRule, known bool) {
 	return d.(*kb.Document).Access(), true
 }
 
-// ruleOf returns the current rule of a document, which also guards its previous versions.
+// ruleOf returns what a reader must pass to see a document in the query's index. A previous version needs the
+// document's current rule and the one that it had.
 func (q *Query) ruleOf(id string) (rule *kb.AccessRule, known bool) {
-	serving := q.index
-	if q.overlay != nil {
-		serving = q.overlay.Serving
+	if q.overlay == nil {
+		return q.index.ruleOf(id)
 	}
-	if rule, known = serving.ruleOf(id); known {
-		return rule, true
+	if was := q.overlay.Docs[id]; was != nil {
+		return q.ruleInOverlay(was), true
 	}
-	if q.overlay != nil && q.overlay.Docs[id] != nil { // its newest version has no text
-		return q.overlay.Docs[id].Access(), true
+	return q.overlay.Serving.ruleOf(id)
+}
+
+func (q *Query) ruleInOverlay(was *kb.Document) *kb.AccessRule {
+	if now, ok := q.overlay.Serving.Docs.Load(was.ID); ok {
+		return now.(*kb.Document).AccessAt(was.Live.Version)
 	}
-	return nil, false
+	return was.AccessAt(was.Live.Version) // its newest version has no text
 }
 
 // isVisible checks a hit's document against its current rule.
@@ -101,8 +105,7 @@ func (q *Query) isVisible(d *kb.Document) bool {
 	if q.access.Reader == nil || q.overlay == nil {
 		return q.access.Allows(d)
 	}
-	rule, known := q.ruleOf(d.ID)
-	return known && q.access.Policy.Allows(q.access.Reader, rule)
+	return q.access.Policy.Allows(q.access.Reader, q.ruleInOverlay(d))
 }
 
 // keywordOnlyInOverlay counts the visible documents of an overlay that were embedded by another model.

@@ -1,9 +1,13 @@
 package retrieval
 
 import (
+	"cmp"
 	"errors"
+	"sync"
 
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/search/filter"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -35,4 +39,19 @@ func (r *Request) Restrict(h *nodev1.Header) error {
 	scope, err := ParseScopeFilter(r.scopeFilter)
 	r.filter = scope.And(r.filter)
 	return err
+}
+
+// WithScopeFilter gives a reader the filter of its scoped token, if it has one, and returns the reader. The filter is
+// parsed on first use. One that is invalid matches nothing.
+func WithScopeFilter(r *kb.Reader, text string) *kb.Reader {
+	if text == "" {
+		return r
+	}
+	parse := sync.OnceValues(func() (*filter.Filter, error) { return ParseScopeFilter(text) })
+	r.FilterText, r.Filter = text, func(d *kb.Document) bool {
+		parsed, err := parse()
+		live := cmp.Or(d.Live, &kb.Live{Content: d.Content})
+		return err == nil && storeio.SegmentDoc(d, live.Version, live.Attempt, live.Content, nil, nil).Matches(parsed)
+	}
+	return r
 }

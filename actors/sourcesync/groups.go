@@ -147,7 +147,7 @@ func (g *groupSync) finish() {
 	var err error
 	seen := make(map[string]bool)
 	for origin, d := range m.known {
-		if rule := cmp.Or(g.changed[origin], d.Access()); rule != nil && !seen[rule.ID] && err == nil {
+		if rule := cmp.Or(g.changed[origin], (kb.Policy{}).Resolve(d.Access())); rule != nil && !seen[rule.ID] && err == nil {
 			seen[rule.ID], err = true, g.ensure(rule)
 		}
 	}

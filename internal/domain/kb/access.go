@@ -48,17 +48,23 @@ type Access struct {
 // accessState is the access rules of a knowledge base. Most knowledge bases have none, and do not allocate it.
 type accessState struct {
 	policy  Policy
-	inUse   map[string]*ruleUse // by id
-	pending map[string]*ruleUse // those with documents that are not fully indexed
-	erased  []erasedDocument    // oldest first; only appended to and resliced, so snapshots may share it
-	horizon int64               // erasures up to this revision are no longer in erased
+	inUse   map[string]*ruleUse         // by id
+	pending map[*AccessRule]stageCounts // documents that are not fully indexed, by [Document.Access]
+	erased  []erasedDocument            // oldest first; only appended to and resliced, so snapshots may share it
+	horizon int64                       // erasures up to this revision are no longer in erased
+	served  int                         // documents with [Guards.Served]
+
+	lastChange ruleChange
 }
+
+// stageCounts counts documents by pending stage. The first entry is not maintained.
+type stageCounts [PendingVectors + 1]int32
 
 // ruleUse counts the references to one rule. The rule of an inline entry lives as long as there are any.
 type ruleUse struct {
-	rule              *AccessRule
-	documents, erased int
-	stages            [PendingVectors + 1]int32 // the first entry is not maintained
+	rule      *AccessRule
+	documents int // that have the rule, or are held by it
+	former    int // previous versions and erased documents that it guards
 }
 
 // erasedDocument is the lifetime and the last rule of a document that had one.
@@ -71,7 +77,7 @@ type erasedDocument struct {
 
 func (ac *Access) ensureState() *accessState {
 	if ac.state == nil {
-		ac.state = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[string]*ruleUse)}
+		ac.state = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[*AccessRule]stageCounts)}
 	}
 	return ac.state
 }
@@ -100,7 +106,7 @@ func (a *accessState) use(rule *AccessRule) *ruleUse {
 }
 
 func (a *accessState) dropIfUnused(u *ruleUse) {
-	if u.documents+u.erased == 0 {
+	if u.documents+u.former == 0 {
 		delete(a.inUse, u.rule.ID)
 	}
 }
@@ -112,36 +118,72 @@ func (ac *Access) assign(d *Document, rule *AccessRule) {
 	}
 }
 
-// count adds a document to the counts of its rule, or subtracts it.
+// account updates the counts after old changed to now.
+func (ac *Access) account(old, now *Document) {
+	ac.count(now, 1) // first, so that a rule that stays in use is not dropped
+	ac.count(old, -1)
+	if old != nil && now != nil && old.Access() != now.Access() {
+		ac.state.policy.Revision = ac.owner.revision + 1 // of the event being applied
+	}
+}
+
+// count adds a document to the counts of its rules, or subtracts it.
 func (ac *Access) count(d *Document, by int) {
-	if d.Access() == nil {
+	if d == nil || d.access == nil && d.Guards == nil {
 		return
 	}
 	a := ac.ensureState()
-	u := a.use(d.access)
-	u.documents += by
-	if stage := d.PendingStage(); stage != PendingNone {
-		u.stages[stage] += int32(by)
-		if a.pending[d.Rule] = u; u.stages == [PendingVectors + 1]int32{} {
-			delete(a.pending, d.Rule)
+	a.count(d.access, true, by)
+	for _, g := range d.guards().Rules {
+		a.count(g.rule, g.Current, by)
+	}
+	if d.guards().Served != nil {
+		a.served += by
+	}
+	if stage, rule := d.PendingStage(), d.Access(); stage != PendingNone && rule != nil {
+		stages := a.pending[rule]
+		stages[stage] += int32(by)
+		if a.pending[rule] = stages; stages == (stageCounts{}) {
+			delete(a.pending, rule)
 		}
+	}
+}
+
+func (a *accessState) count(rule *AccessRule, current bool, by int) {
+	if rule == nil {
+		return
+	}
+	u := a.use(rule)
+	if current {
+		u.documents += by
+	} else {
+		u.former += by
 	}
 	a.dropIfUnused(u)
 }
 
-// rememberErased keeps the rule of a document that is erased at seq.
+// rememberErased keeps the rules of a document that is erased at seq.
 func (ac *Access) rememberErased(d *Document, seq int64) {
-	if d.Access() == nil {
+	for _, g := range d.guards().Rules {
+		if g.Current {
+			g.Revision = seq
+		}
+		ac.state.rememberErased(d, g.rule, g.Revision)
+	}
+	ac.state.rememberErased(d, d.access, seq)
+}
+
+// rememberErased keeps the rule, if any, that guards a document's events up to a revision.
+func (a *accessState) rememberErased(d *Document, rule *AccessRule, to int64) {
+	if rule == nil {
 		return
 	}
-	a := ac.state
-	a.use(d.access).erased++
-	a.erased = append(a.erased, erasedDocument{ID: d.ID, From: d.CreatedSeq, To: seq, Rule: d.Rule})
+	a.count(rule, false, 1)
+	a.erased = append(a.erased, erasedDocument{ID: d.ID, From: d.CreatedSeq, To: to, Rule: rule.ID})
 	if len(a.erased) > maxErasedRestricted {
-		oldest := a.inUse[a.erased[0].Rule]
-		a.horizon, a.erased = a.erased[0].To, a.erased[1:]
-		oldest.erased--
-		a.dropIfUnused(oldest)
+		oldest := a.erased[0]
+		a.horizon, a.erased = max(a.horizon, oldest.To), a.erased[1:]
+		a.count(a.inUse[oldest.Rule].rule, false, -1)
 	}
 }
 
@@ -154,12 +196,6 @@ func (ac *Access) applyNamedRule(seq int64, id string, rule *AccessRule) {
 		delete(named, id)
 	}
 	a.policy = Policy{Revision: seq, named: named}
-}
-
-// applyChanged gives a document that is being changed another rule.
-func (ac *Access) applyChanged(d *Document, e *DocumentAccessChanged, seq int64) {
-	ac.assign(d, e.Access)
-	ac.ensureState().policy.Revision = seq
 }
 
 // accessImage is the stored form of accessState. Each rule is stored once, and documents refer to it by id.
@@ -204,11 +240,14 @@ func (ac *Access) restore(im *accessImage, docs []*Document) error {
 	}
 	// A rule that the snapshot lacks becomes a reference that nobody passes.
 	for _, e := range im.Erased {
-		ac.state.use(&AccessRule{ID: e.Rule}).erased++
+		ac.state.use(&AccessRule{ID: e.Rule}).former++
 	}
 	for _, d := range docs {
 		if d != nil && d.Rule != "" {
 			ac.assign(d, &AccessRule{ID: d.Rule})
+		}
+		if d != nil && d.Guards != nil {
+			ac.restoreGuards(d)
 		}
 	}
 	return nil

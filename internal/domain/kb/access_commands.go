@@ -87,9 +87,13 @@ func (ac *Access) resolve(rule *AccessRule) (*AccessRule, error) {
 // checkNoLockout keeps a restricted caller from storing a document that it could not update or delete afterwards.
 func (ac *Access) checkNoLockout(lists *AccessRule) error {
 	if ac.viewer != nil && !ac.viewer.reader.Passes(lists) {
-		return AllDocumentsError("the access rule does not let you see the document")
+		return lockoutError()
 	}
 	return nil
+}
+
+func lockoutError() error {
+	return AllDocumentsError("the access rule does not let you see the document")
 }
 
 // AllDocumentsError refuses a caller who lacks the permission to see all documents.
@@ -105,10 +109,13 @@ func fileAccessError() error {
 
 // Add decides the outcome of adding a document: a new document, a new version, or a metadata update.
 // [KB.resolveTarget] determines which document the request refers to. An existing document keeps its access
-// rule unless the request has one.
+// rule unless the request has one. Content that moves within a connector's source keeps a rule that was set by hand.
 func (k *KB) Add(r AddRequest) (Addition, error) {
 	if err := k.Exists(); err != nil {
 		return Addition{}, err
+	}
+	if r.Site != "" && r.Access == nil {
+		r.Access = k.Access.inheritedRule(r, func(d *Document) bool { return d.Site == r.Site && d.hasRuleByHand() })
 	}
 	imported, err := k.Access.importRule(&r)
 	if err != nil {
@@ -124,7 +131,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		return Addition{}, err
 	}
 	d := k.Document(a.ID)
-	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d.Access() != nil) {
+	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d.Rule != "") {
 		return Addition{}, fileAccessError()
 	}
 	if d != nil && r.Access != nil && r.Access.ID != d.Rule {
@@ -150,11 +157,12 @@ func (ac *Access) importRule(r *AddRequest) ([]Event, error) {
 	return ac.SetRule(rule)
 }
 
-// change decides another rule for a document. nil removes its rule.
+// change decides another rule for a document. nil removes its rule. Confirming the rule of a failed version
+// opens the searchable text to it.
 func (ac *Access) change(d *Document, rule *AccessRule) ([]Event, error) {
 	rule, err := ac.resolve(rule)
 	switch {
-	case err != nil || rule.id() == d.Rule:
+	case err != nil || rule.id() == d.Rule && (len(d.heldRules()) == 0 || d.State.Pending()):
 		return nil, err
 	case d.Source.File != "":
 		return nil, fileAccessError()

@@ -37,6 +37,21 @@ type AccessRule struct {
 	ID    string     `json:"id"`
 	Allow [][]string `json:"allow,omitempty"`
 	Deny  []string   `json:"deny,omitempty"`
+
+	combined *combinedRule // set instead of the other fields in a rule that is derived, and never stored
+}
+
+// combinedRule admits the readers who pass all of several rules. See [Guards].
+type combinedRule struct {
+	rules  []*AccessRule // may contain nil
+	served *Document     // if not nil, it must match [Reader.Filter]
+}
+
+// nobodyRule returns an inline rule that nobody passes.
+func nobodyRule() *AccessRule {
+	r := &AccessRule{Allow: [][]string{nil}}
+	r.ID = r.derivedID()
+	return r
 }
 
 // NewAccessRule validates and normalizes a rule. Without an id it is an inline rule, and without lists
@@ -138,6 +153,10 @@ type Reader struct {
 	// GroupsIncomplete means that the reader may be in groups that are not listed. It then matches
 	// every denied group, but only the listed allowed ones.
 	GroupsIncomplete bool
+	// Filter reports whether a document matches the filter of the reader's scoped token. It is nil without one.
+	// Rules use it only for metadata that the index does not have. FilterText identifies it in cache keys.
+	Filter     func(*Document) bool
+	FilterText string
 }
 
 // NewReader returns the reader with these principals.
@@ -151,9 +170,9 @@ func NewReader(principals []string) Reader {
 // CacheKey is equal for readers that see the same documents under any rules.
 func (r *Reader) CacheKey() string {
 	if r.GroupsIncomplete {
-		return "?" + string(r.Digest)
+		return "?" + string(r.Digest) + r.FilterText
 	}
-	return "=" + string(r.Digest)
+	return "=" + string(r.Digest) + r.FilterText
 }
 
 // Matches returns the entries of a list that the reader is.
@@ -194,22 +213,59 @@ type Policy struct {
 
 // Resolve returns the lists of a document's rule. It returns nil for nil, and for an unknown reference.
 func (p Policy) Resolve(rule *AccessRule) *AccessRule {
-	if rule == nil || !rule.isReference() {
+	switch {
+	case rule == nil || !rule.isReference():
 		return rule
+	case rule.combined == nil:
+		return p.named[rule.ID]
 	}
-	return p.named[rule.ID]
+	var all *AccessRule
+	for _, part := range rule.combined.rules {
+		all = p.intersect(all, part)
+	}
+	return p.Resolve(all)
 }
 
 // Allows reports whether a reader may see the documents that have a rule. A nil rule allows everyone.
 func (p Policy) Allows(r *Reader, rule *AccessRule) bool {
-	return rule == nil || r.Passes(p.Resolve(rule))
+	if rule == nil || rule.combined == nil {
+		return rule == nil || r.Passes(p.Resolve(rule))
+	}
+	c := rule.combined
+	return (c.served == nil || r.Filter == nil || r.Filter(c.served)) &&
+		!slices.ContainsFunc(c.rules, func(part *AccessRule) bool { return !p.Allows(r, part) })
 }
 
-// Access returns the document's inline rule or its reference to a named rule, or nil if it has none.
-// Documents with the same rule share the pointer. It accepts nil.
-func (d *Document) Access() *AccessRule {
-	if d == nil {
-		return nil
+// intersect returns a rule that a document can have, and that admits only those who pass both rules. That is one
+// of the two if possible. Otherwise it is an inline rule with the lists of both, or one for nobody if they do not fit.
+func (p Policy) intersect(a, b *AccessRule) *AccessRule {
+	x, y := p.Resolve(a), p.Resolve(b)
+	switch {
+	case a != nil && x == nil || b != nil && y == nil:
+		return nobodyRule()
+	case b == nil || a != nil && x.implies(y):
+		return a
+	case a == nil || y.implies(x):
+		return b
 	}
-	return d.access
+	both, err := NewAccessRule("access", "", slices.Concat(x.Allow, y.Allow), slices.Concat(x.Deny, y.Deny))
+	if err != nil {
+		return nobodyRule()
+	}
+	return both
+}
+
+// implies reports whether the lists show that everybody who passes r also passes o.
+func (r *AccessRule) implies(o *AccessRule) bool {
+	within := func(list, sorted []string) bool {
+		return !slices.ContainsFunc(list, func(p string) bool { return !contains(sorted, p) })
+	}
+	return within(o.Deny, r.Deny) && !slices.ContainsFunc(o.Allow, func(wide []string) bool {
+		return !contains(wide, Everyone) && !slices.ContainsFunc(r.Allow, func(narrow []string) bool { return within(narrow, wide) })
+	})
+}
+
+// admitsEveryone reports whether a rule hides nothing.
+func (p Policy) admitsEveryone(rule *AccessRule) bool {
+	return p.Allows(&Reader{}, rule) && (rule == nil || len(p.Resolve(rule).Deny) == 0)
 }

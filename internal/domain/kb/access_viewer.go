@@ -29,6 +29,11 @@ func (ac *Access) IsRestricted() bool { return ac.viewer != nil && ac.InUse() }
 // Hides reports whether the current reader may not see a document. It is false for nil.
 func (ac *Access) Hides(d *Document) bool { return ac.hidesRule(d.Access()) }
 
+// HidesVersion reports whether the current reader may not see the text of one version of a document.
+func (ac *Access) HidesVersion(d *Document, version int64) bool {
+	return ac.hidesRule(d.AccessAt(version))
+}
+
 func (ac *Access) hidesRule(rule *AccessRule) bool {
 	v := ac.viewer
 	if v == nil || rule == nil {
@@ -52,7 +57,8 @@ func (ac *Access) Visible(yield func(*Document) bool) {
 
 // HistoryFilter returns a predicate that reports whether the current reader may see what was recorded about a
 // document at a revision. Revision 0 stands for any time. The document's current rule decides, or its last one
-// if it is erased. If that is no longer known, nothing is shown. Use the predicate only inside [Access.As].
+// if it is erased, together with its [Guards]. If they are no longer known, nothing is shown.
+// Use the predicate only inside [Access.As].
 func (ac *Access) HistoryFilter() func(id string, revision int64) bool {
 	if !ac.IsRestricted() {
 		return func(string, int64) bool { return true }
@@ -67,7 +73,7 @@ func (ac *Access) HistoryFilter() func(id string, revision int64) bool {
 		d := ac.docs.get(id)
 		switch {
 		case d != nil && d.CreatedSeq <= revision:
-			return !ac.Hides(d)
+			return !ac.Hides(d) && !ac.hidesRule(d.eventRule(revision))
 		case revision == 0:
 			return !ac.Hides(d) && len(hidden[id]) == 0 && (d != nil || a.horizon == 0)
 		}
@@ -81,9 +87,9 @@ func (ac *Access) CountHiddenPending(p Policy, r *Reader) (n [PendingVectors + 1
 	if ac.state == nil || r == nil {
 		return n
 	}
-	for _, u := range ac.state.pending {
-		if !p.Allows(r, u.rule) {
-			for stage, count := range u.stages {
+	for rule, stages := range ac.state.pending {
+		if !p.Allows(r, rule) {
+			for stage, count := range stages {
 				n[stage] += int(count)
 			}
 		}

@@ -41,6 +41,8 @@ type AddRequest struct {
 	Format int
 	// Access is the document's access rule. nil keeps the rule of an existing document.
 	Access *AccessRule
+
+	replaceMetadata bool // even if Metadata is empty
 }
 
 // Addition is the outcome of adding a document.
@@ -259,7 +261,7 @@ func (ds *Documents) updateDescription(r AddRequest, d *Document) Addition {
 func (ds *Documents) mergedDescription(r AddRequest, d *Document) Description {
 	is := d.description()
 	is.Name = firstOf(r.Name, is.Name)
-	if len(r.Metadata) > 0 {
+	if len(r.Metadata) > 0 || r.replaceMetadata {
 		is.Metadata, is.Types = d.withFrontMatter(r.Metadata), r.Types
 	}
 	if !r.ExpireAt.IsZero() {

@@ -72,6 +72,6 @@ func (t *dryRun) rollBack() {
 	}
 	t.k.revision, t.k.Versions.retention, t.k.changed = t.revision, t.versions, t.changed
 	if t.k.Access.state != nil {
-		t.k.Access.state.policy = t.policy
+		t.k.Access.state.policy, t.k.Access.state.lastChange = t.policy, ruleChange{}
 	}
 }

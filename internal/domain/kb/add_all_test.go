@@ -137,7 +137,7 @@ func TestC3_ASourceTakesThePlaceOfTheSameDocumentsInItsDraft(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		was, err := d.Put(s, 1<<40)
+		was, err := d.Put(s, 1<<40, func(*kb.DraftSource) bool { return false })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -175,18 +175,18 @@ func TestC3_ASourceTakesThePlaceOfTheSameDocumentsInItsDraft(t *testing.T) {
 		put(from("", fmt.Sprintf("n%d", len(d.Sources)), "", "t"))
 	}
 	s, _ := kb.NewDraftSource(from("", "one-more", "", "t"))
-	if _, err := d.Put(s, 1<<40); !kb.Is(err, kb.ReasonTooMany) {
+	if _, err := d.Put(s, 1<<40, func(*kb.DraftSource) bool { return false }); !kb.Is(err, kb.ReasonTooMany) {
 		t.Errorf("one source too many: %v", err)
 	}
 	large := from("", "n10", "", "t")
 	large.Source.Size = 100
 	s, _ = kb.NewDraftSource(large)
-	if _, err := d.Put(s, 1000); !kb.Is(err, kb.ReasonStorageLimit) {
+	if _, err := d.Put(s, 1000, func(*kb.DraftSource) bool { return false }); !kb.Is(err, kb.ReasonStorageLimit) {
 		t.Errorf("more than the tenant may store: %v", err)
 	}
 	large.Source.Size = kb.MaxDraftBytes
 	s, _ = kb.NewDraftSource(large)
-	if _, err := d.Put(s, 1<<60); !kb.Is(err, kb.ReasonTooMany) {
+	if _, err := d.Put(s, 1<<60, func(*kb.DraftSource) bool { return false }); !kb.Is(err, kb.ReasonTooMany) {
 		t.Errorf("more bytes than a draft has: %v", err)
 	}
 }

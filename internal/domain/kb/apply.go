@@ -15,11 +15,12 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.edit(seq, at, e.ID, func(old, d *Document) {
 			d.Name, d.Origin, d.ExpireAt, d.Date, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Date, e.Batch
 			d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
+			d.applyDescription(old, e)
 			k.Versions.retainPrevious(old, d, seq, at)
 		})
 	case *DocumentAccessChanged:
 		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.AccessChanged++ })
-		return k.edit(seq, at, e.ID, func(_, d *Document) { k.Access.applyChanged(d, e, seq) })
+		return k.edit(seq, at, e.ID, func(old, d *Document) { k.Access.applyChanged(old, d, e, seq, at) })
 	case *DocumentSynced:
 		return k.edit(seq, at, e.ID, func(_, d *Document) { d.Site, d.Item = e.Site, new(e.Item) })
 	case *DocumentStarted:
@@ -54,6 +55,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Gone++ })
 		return k.change(seq, at, e.ID, 0, StateDeleting, func(d *Document) {
 			d.Erasure = &Erasure{By: e.By, At: at, Seq: seq, Expired: e.Expired, Garbage: GarbageBetween(d, nil)}
+			d.Erasure.Garbage.Blobs = append(d.Erasure.Garbage.Blobs, k.eraseFromArchive(d)...)
 			endRun(d)
 		})
 	case *DocumentErasing:
@@ -160,6 +162,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		if e.Refetch {
 			d.inheritWork(old)
 		}
+		k.Access.applyVersion(old, d, seq, at)
 	})
 }
 
@@ -212,6 +215,7 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 		d.Trace = nil
 	}
 	d.syncGenerations(old)
+	d.settleGuards()
 	k.Versions.retainPrevious(old, d, seq, at)
 	k.put(old, d)
 	k.Generations.trackOrphans(old, d, at)
@@ -247,8 +251,7 @@ func (k *KB) applyDeleted(seq int64, at time.Time, id string) error {
 func (k *KB) put(old, now *Document) {
 	k.Documents.put(old, now)
 	k.Versions.account(old, now)
-	k.Access.count(now, 1) // first, so that a rule that stays in use is not dropped
-	k.Access.count(old, -1)
+	k.Access.account(old, now)
 }
 
 // replaceAll replaces each document that is not being deleted with the result of rewrite.

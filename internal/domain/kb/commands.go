@@ -245,6 +245,9 @@ func (k *KB) Reprocess(id string, chunking *settings.ChunkingConfig) ([]Event, e
 	if !d.State.Terminal() {
 		return nil, stateError(d, "is being processed")
 	}
+	if d.Source.Erased() {
+		return nil, ErasedSourceError(d)
+	}
 	again := d.Refetch && chunking == nil // the fetch failed, so it is retried
 	if chunking == nil {
 		chunking = d.Chunking

@@ -182,7 +182,7 @@ func withheldRule() *AccessRule {
 
 // IsWithheld reports whether the document is hidden because the guard against mass deletions has kept it.
 func (d *Document) IsWithheld() bool {
-	rule := d.Access()
+	rule := d.access
 	return rule != nil && len(rule.Deny) == 1 && rule.Deny[0] == Everyone && rule.ID == withheldRule().ID
 }
 
@@ -220,14 +220,17 @@ func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
 	item.SetsAccess = r.Access != nil
 	switch {
 	case r.Source.Blob != "":
-		a, err = k.Add(r)
+		a, err = k.addItem(d, r)
 	case d == nil:
 		err = NoDocument(k.id, r.Origin)
 	default:
-		if item.Fingerprint = ""; d.Item != nil {
-			item.Fingerprint = d.Item.Fingerprint
+		var stored SourceItem
+		if d.Item != nil {
+			stored = *d.Item
 		}
-		a, err = k.describeItem(d, r)
+		stale := item.Fingerprint == "" || item.Fingerprint != stored.Fingerprint
+		item.Fingerprint, item.SetsAccess = stored.Fingerprint, item.SetsAccess || stale && stored.SetsAccess
+		a, err = k.describeItem(d, r, stale)
 	}
 	if err != nil {
 		return Addition{}, err
@@ -238,10 +241,36 @@ func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
 	return a, nil
 }
 
+// addItem decides an item's content together with its access rule. d is its document, or nil.
+func (k *KB) addItem(d *Document, r AddRequest) (Addition, error) {
+	a, err := k.Add(r)
+	if err != nil || d == nil {
+		return a, err
+	}
+	if !slices.ContainsFunc(a.Events, func(e Event) bool { _, ok := e.(*DocumentAccessChanged); return ok }) &&
+		r.Access == nil && d.Rule != "" && d.Item != nil && d.Item.SetsAccess {
+		a.Events = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID}))
+	}
+	for _, e := range a.Events {
+		if e, ok := e.(*DocumentAccessChanged); ok {
+			e.Site = r.Site
+		}
+	}
+	return a, nil
+}
+
 // describeItem decides a document's name and access rule. A rule that was set by hand stays unless the source has one.
-func (k *KB) describeItem(d *Document, r AddRequest) (Addition, error) {
-	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: r.Access}
-	if r.Access != nil || d.IsWithheld() || d.Item != nil && d.Item.SetsAccess {
+// If the stored content is stale, the source's permissions describe other text, so they may only narrow the rule.
+func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, error) {
+	rule := r.Access
+	switch {
+	case rule == nil && d.hasRuleByHand():
+		rule = d.access
+	case stale && (rule != nil || d.Item != nil && d.Item.SetsAccess):
+		rule = k.Access.Policy().intersect(d.access, rule)
+	}
+	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: rule}
+	if rule.id() != d.Rule {
 		update.Paths = append(update.Paths, "access")
 	}
 	events, err := k.UpdateDocument(update)
@@ -255,3 +284,6 @@ func (k *KB) describeItem(d *Document, r AddRequest) (Addition, error) {
 	}
 	return Addition{ID: d.ID, Exists: true, Events: events}, err
 }
+
+// hasRuleByHand reports whether a connector's document has an access rule that does not come from the connector.
+func (d *Document) hasRuleByHand() bool { return d.Rule != "" && !d.IsWithheld() && (d.Item == nil || !d.Item.SetsAccess) }

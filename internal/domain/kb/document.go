@@ -180,9 +180,10 @@ type Document struct {
 	Earlier     []int64                  `json:"earlier,omitempty"` // see [Document.History]
 	Shown       int64                    `json:"shown,omitempty"`   // revision since which this content, name and metadata are searchable
 	Past        *Past                    `json:"past,omitempty"`    // previous versions
-	Rule        string                   `json:"rule,omitempty"`    // id of its access rule, which also guards its previous versions
+	Rule        string                   `json:"rule,omitempty"`    // id of its own access rule; see [Document.Access]
 	Item        *SourceItem              `json:"item,omitempty"`    // what it mirrors, if a connector other than a website added it
-	access      *AccessRule              // see [Document.Access]
+	Guards      *Guards                  `json:"guards,omitempty"`  // protects older text
+	access      *AccessRule              // the rule with the id Rule
 }
 
 // Trace is the trace context for the processing of a version.

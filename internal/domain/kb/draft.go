@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -98,6 +99,13 @@ func (d *Draft) Size() (n int64) {
 	return n
 }
 
+// Without returns a copy of the draft without the sources that match.
+func (d *Draft) Without(match func(*DraftSource) bool) *Draft {
+	c := *d
+	c.Sources = slices.DeleteFunc(slices.Clone(d.Sources), match)
+	return &c
+}
+
 // Find returns a source.
 func (d *Draft) Find(id string) (*DraftSource, error) {
 	for _, s := range d.Sources {
@@ -108,9 +116,10 @@ func (d *Draft) Find(id string) (*DraftSource, error) {
 	return nil, Errorf(CodeNotFound, ReasonDraftNotFound, "draft %q has no source %q", d.ID, id)
 }
 
-// Put adds a source and assigns its number. If it replaces a source, it takes that number, and the
-// replaced source is returned. room is the tenant's storage quota in bytes.
-func (d *Draft) Put(s *DraftSource, room int64) (replaced *DraftSource, err error) {
+// Put adds a source and assigns its number. If it replaces a source, it takes that number, and that rule
+// unless it has one, and the replaced source is returned. room is the tenant's storage quota in bytes. hidden matches
+// the sources that the caller may not see.
+func (d *Draft) Put(s *DraftSource, room int64, hidden func(*DraftSource) bool) (replaced *DraftSource, err error) {
 	at := slices.IndexFunc(d.Sources, s.same)
 	size := d.Size() + s.Source.Size
 	if at >= 0 {
@@ -120,6 +129,10 @@ func (d *Draft) Put(s *DraftSource, room int64) (replaced *DraftSource, err erro
 		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft can contain at most %d sources; commit it and start a new draft", MaxDraftSources)
 	}
 	switch {
+	case hidden(s):
+		return nil, lockoutError()
+	case replaced != nil && hidden(replaced):
+		return nil, identityTakenError()
 	case size > room:
 		return nil, Errorf(CodeResourceExhausted, ReasonStorageLimit,
 			"the draft would total %d bytes, which exceeds the tenant's storage quota of %d", size, room).With("limit", fmt.Sprint(room))
@@ -127,7 +140,7 @@ func (d *Draft) Put(s *DraftSource, room int64) (replaced *DraftSource, err erro
 		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a draft can contain at most %d bytes; commit it and start a new draft", MaxDraftBytes)
 	}
 	if replaced != nil {
-		s.ID = replaced.ID
+		s.ID, s.Access = replaced.ID, cmp.Or(s.Access, replaced.Access)
 		d.Sources = slices.Clone(d.Sources)
 		d.Sources[at] = s
 		return replaced, nil

@@ -41,6 +41,8 @@ type KB struct {
 	idle          time.Duration // idle time after which it is deleted; 0 means never
 	idleFrom      time.Time     // when that was set
 	listed        bool          // registered with the tenant
+	outdated      bool          // see [KB.Outdated]
+	erasedArchive bool          // see [KB.ErasedArchive]
 	created       time.Time
 	updated       time.Time
 	changed       time.Time // last change to a document

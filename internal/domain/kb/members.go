@@ -60,35 +60,44 @@ type Member struct {
 }
 
 // AddMembers decides, atomically, to add or update members on behalf of their archive's run. They get the
-// archive's access rule, expiry, date, chunking and batch, and new ones its metadata. complete fills in what all
+// archive's expiry, date, chunking and batch, and follow its access rule and metadata. complete fills in what all
 // additions need. Errors are [ErrStale], an [*AllotmentShortfall], or an [*Error] that fails the archive.
 func (k *KB) AddMembers(id string, version int64, attempt string, members []Member, complete func(AddRequest) AddRequest) ([]Event, error) {
 	archive, err := k.Documents.currentRun(id, version, attempt, StateReadyEmpty)
 	if err != nil {
 		return nil, err
 	}
-	replaced := archive.Live != nil && archive.Live.Blob != archive.Source.Blob
-	list := make([]AddRequest, len(members))
-	for i, m := range members {
+	live := archive.Live
+	replaced := version > 1 && (live == nil || live.Blob != archive.Source.Blob || live.Version != version-1)
+	follows := k.Access.followers(archive)
+	var list []AddRequest
+	for _, m := range members {
 		r := complete(AddRequest{Origin: MemberOrigin(id, m.Path), Source: m.Source, OnDuplicate: DuplicateReturn,
-			Access: archive.Access(), ExpireAt: archive.ExpireAt, Date: archive.Date, Chunking: archive.Chunking, Batch: archive.Batch})
+			ExpireAt: archive.ExpireAt, Date: archive.Date, Chunking: archive.Chunking, Batch: archive.Batch})
 		if r.Format < FormatThird { // earlier releases would not apply the archive's deletion and rule to its members
 			return nil, UpgradeUnfinished()
 		}
-		if d := k.Documents.fromOrigin(r.Origin); d == nil {
-			r.Name, r.Metadata, r.Types = cmp.Or(m.Name, m.Path), archive.Metadata, archive.Types
-		} else if !replaced && d.Source.SHA256 == m.Source.SHA256 { // reprocessed or imported: the member keeps its settings
-			r.Access, r.ExpireAt, r.Date, r.Chunking = nil, time.Time{}, time.Time{}, d.Chunking
+		switch d := k.Documents.fromOrigin(r.Origin); {
+		case d == nil:
+			r.Name, r.Metadata, r.Types, r.Access = cmp.Or(m.Name, m.Path), archive.Metadata, archive.Types, k.Access.memberRule(archive, nil, r, follows)
+		case replaced:
+			is := d.following(archive.servedDescription(), archive.description())
+			r.Metadata, r.Types, r.replaceMetadata, r.Access = is.Metadata, is.Types, true, k.Access.memberRule(archive, d, r, follows)
+		case d.Source.SHA256 != m.Source.SHA256:
+			continue // reprocessed or imported: the member was replaced by hand, perhaps to redact it
+		default: // the member keeps its settings
+			r.ExpireAt, r.Date, r.Chunking = time.Time{}, time.Time{}, d.Chunking
 		}
 		if k.Document(m.ID) == nil {
 			r.NewID = m.ID
 		}
-		list[i] = r
+		list = append(list, r)
 	}
 	added, err := k.AddAll(list)
 	if batch, ok := errors.AsType[*BatchAddError](err); ok {
 		if refusal, ok := errors.AsType[*Error](batch.Err); ok {
-			return nil, Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s", members[batch.Index].Path, refusal.Message)
+			path := strings.TrimPrefix(list[batch.Index].Origin, MemberOrigin(id, ""))
+			return nil, Errorf(refusal.Code, refusal.Reason, "failed to add %.200q from the archive: %s", path, refusal.Message)
 		}
 	}
 	var events []Event
@@ -118,6 +127,8 @@ type documentChange struct {
 	deleted     *DocumentDeleteRequested
 	access      *DocumentAccessChanged
 	description *Description
+	added       *DocumentAdded
+	unchanged   bool // its URL has returned the same content
 }
 
 func changesOf(events []Event) map[string]documentChange {
@@ -133,7 +144,9 @@ func changesOf(events []Event) map[string]documentChange {
 		case *DocumentUpdated:
 			c.description = &e.Description
 		case *DocumentAdded:
-			c.description = &Description{Metadata: e.Metadata, Types: e.Types, ExpireAt: e.ExpireAt}
+			c.added, c.description = e, &Description{Metadata: e.Metadata, Types: e.Types, ExpireAt: e.ExpireAt}
+		case *DocumentUnchanged:
+			c.unchanged = true
 		default:
 			continue
 		}
@@ -142,39 +155,88 @@ func changesOf(events []Event) map[string]documentChange {
 	return changes
 }
 
-// WithMembers returns the events followed by their consequences for the members of archives. Members are
+// WithMembers returns the events together with their consequences for archives and their members. Members are
 // deleted with their archive, and follow changes of its metadata and expiry. They follow a change of its
 // access rule unless they have a rule of their own.
-func (ds *Documents) WithMembers(events []Event) []Event {
-	affected := false
-	for _, e := range events {
-		affected = affected || ds.members[Subject(e)] > 0
-	}
-	if !affected {
+func (k *KB) WithMembers(events []Event) []Event {
+	if k.Documents.members == nil {
 		return events
 	}
-	changes := changesOf(events)
-	events = events[:len(events):len(events)]
-	for d := range ds.All {
-		change, changed := changes[d.Archive()]
-		archive, own := ds.get(d.Archive()), changes[d.ID]
-		if !changed || archive == nil || d.State == StateDeleting || own.deleted != nil {
-			continue
+	events = slices.Concat(k.cancelForExpiry(events), events)
+	if !slices.ContainsFunc(events, func(e Event) bool { return k.Documents.members[Subject(e)] > 0 }) {
+		return events
+	}
+	changes, cascades := changesOf(events), make(map[string]*cascade)
+	for id, change := range changes {
+		if archive := k.Document(id); archive != nil && k.Documents.members[id] > 0 {
+			cascades[id] = k.newCascade(archive, change)
 		}
-		if change.deleted != nil {
-			events = append(events, &DocumentDeleteRequested{ID: d.ID, By: change.deleted.By, Expired: change.deleted.Expired})
-			continue
-		}
-		if change.access != nil && own.access == nil && d.Source.File == "" && (d.Rule == archive.Rule || d.Rule == "") {
-			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: change.access.Access})
-		}
-		if change.description != nil && own.description == nil {
-			if is := d.following(archive.description(), *change.description); !is.same(d.description()) {
-				events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
-			}
+	}
+	for d := range k.Documents.All {
+		if c := cascades[d.Archive()]; c != nil && d.State != StateDeleting && changes[d.ID].deleted == nil {
+			events = append(events, c.eventsFor(d, changes[d.ID])...)
 		}
 	}
 	return events
+}
+
+// cascade is a change of an archive that its members follow.
+type cascade struct {
+	documentChange
+	policy   Policy
+	follows  func(*Document) bool
+	was, now Description
+	// deferred means that the change comes with new content. The members still have their older text, so nothing
+	// may open them before the archive is expanded. [KB.AddMembers] completes the change.
+	deferred bool
+}
+
+func (k *KB) newCascade(archive *Document, change documentChange) *cascade {
+	c := &cascade{documentChange: change, policy: k.Access.Policy(), follows: k.Access.followers(archive), was: archive.description()}
+	c.now = *cmp.Or(change.description, &c.was)
+	switch {
+	case change.unchanged: // nothing is expanded, so the deferred change is due now
+		c.was, c.access = archive.servedDescription(), &DocumentAccessChanged{Access: archive.access}
+	case change.added != nil && (change.added.Refetch || change.added.Source.Blob != archive.Source.Blob),
+		archive.State.Pending() && archive.servesOlderText():
+		if c.deferred = true; archive.Live != nil {
+			c.now.Metadata, c.now.Types = c.was.Metadata, c.was.Types
+		}
+	case !c.now.sameMetadata(c.was):
+		c.was = archive.servedDescription()
+	}
+	return c
+}
+
+// eventsFor returns the events for a member, apart from what the commit changes about the member itself.
+func (c *cascade) eventsFor(d *Document, own documentChange) (events []Event) {
+	if c.deleted != nil {
+		return []Event{&DocumentDeleteRequested{ID: d.ID, By: c.deleted.By, Expired: c.deleted.Expired}}
+	}
+	if c.access != nil && own.access == nil && d.Source.File == "" && c.follows(d) {
+		rule := c.access.Access
+		if c.deferred {
+			for _, kept := range append(d.heldRules(), d.access) {
+				rule = c.policy.intersect(kept, rule)
+			}
+		}
+		if rule.id() != d.Rule {
+			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: rule})
+		}
+	}
+	if is := d.following(c.was, c.now); own.description == nil && !is.same(d.description()) {
+		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
+	}
+	return events
+}
+
+// servedDescription returns the description with the metadata that came with the searchable version.
+func (d *Document) servedDescription() Description {
+	is := d.description()
+	if served := d.guards().Served; served != nil {
+		is.Metadata, is.Types = served.Metadata, served.Types
+	}
+	return is
 }
 
 // following returns a member's description with the changes that its archive's description went through.
@@ -206,3 +268,6 @@ func (d *Document) following(was, now Description) Description {
 	is.Metadata, is.Types = cloneOrNil(texts), cloneOrNil(types)
 	return is
 }
+
+// HasMembers reports whether a document is an archive with members.
+func (ds *Documents) HasMembers(id string) bool { return ds.members[id] > 0 }

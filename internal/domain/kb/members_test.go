@@ -29,7 +29,7 @@ func (f ruleFixture) expand(edit func(*AddRequest), paths ...string) error {
 }
 
 func (f ruleFixture) cascade(events []Event, err error) {
-	f.apply(f.Documents.WithMembers(events), err)
+	f.apply(f.WithMembers(events), err)
 }
 
 func (f ruleFixture) wantDocuments(want string) {

@@ -60,5 +60,9 @@ func (d Description) same(o Description) bool {
 
 // sameContent reports whether name, expiry, date and metadata are equal.
 func (d Description) sameContent(o Description) bool {
-	return d.Name == o.Name && d.ExpireAt.Equal(o.ExpireAt) && d.Date.Equal(o.Date) && maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
+	return d.Name == o.Name && d.ExpireAt.Equal(o.ExpireAt) && d.Date.Equal(o.Date) && d.sameMetadata(o)
+}
+
+func (d Description) sameMetadata(o Description) bool {
+	return maps.Equal(d.Metadata, o.Metadata) && maps.Equal(d.Types, o.Types)
 }

@@ -3,6 +3,7 @@ package kb
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -31,6 +32,7 @@ type image struct {
 	Updated       time.Time       `json:"updated,omitzero"`
 	Changed       time.Time       `json:"changed,omitzero"`
 	Origins       bool            `json:"origins,omitempty"` // documents include their origin; false in the first release
+	Guards        bool            `json:"guards,omitempty"`  // documents include their [Guards]; false before the fourth release
 	Sites         []*Site         `json:"sites,omitempty"`
 	Filling       InitialLoad     `json:"filling,omitzero"`
 
@@ -57,7 +59,7 @@ func (im image) encode() ([]byte, error) { return json.Marshal(im) }
 func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.Documents.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
-		Created: k.created, Updated: k.updated, Origins: true, Sites: k.Connectors.list, Filling: k.initialLoad, Feedback: k.Evaluation.feedback,
+		Created: k.created, Updated: k.updated, Origins: true, Guards: true, Sites: k.Connectors.list, Filling: k.initialLoad, Feedback: k.Evaluation.feedback,
 		Labels: k.labels, Idle: k.idle, IdleFrom: k.idleFrom, Tests: k.Evaluation.tests, Remarks: k.Evaluation.remarks, Changed: k.changed, Keeping: k.Versions.retention}
 	im.Access = k.Access.state.image()
 	if g := k.Generations.state; !g.isInitial() {
@@ -118,5 +120,18 @@ func Restore(id string, data []byte) (*KB, error) {
 		k.put(nil, d)
 	}
 	k.assumeInitialLoadDone()
+	k.outdated = !im.Guards && k.phase == PhaseActive && (k.Access.Policy().Revision > 0 || slices.ContainsFunc(im.Documents, mayLackGuards))
 	return k, nil
+}
+
+// Outdated reports whether the state comes from an earlier release's snapshot, and may lack what this release derives
+// from the journal: [Guards], and the erasure of archives with deleted members. Fold the whole journal instead.
+func (k *KB) Outdated() bool { return k.outdated }
+
+var archiveType = regexp.MustCompile(`^application/(x-)?(g?zip|tar|bzip2|zstd)$`)
+
+func mayLackGuards(d *Document) bool {
+	isArchive := func(l *Live) bool { return l != nil && l.Chunks == 0 && archiveType.MatchString(l.MediaType) }
+	return d.servesOlderText() || d.Archive() != "" || isArchive(d.Live) ||
+		slices.ContainsFunc(d.past().Versions, func(v FormerVersion) bool { return isArchive(v.Live) })
 }

@@ -42,7 +42,7 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 		switch was, input := d.asOf(revision); {
 		case d.State == StateDeleting:
 		case was != nil:
-			if more, r := d.restore(was, input); len(more) > 0 || r.Outcome == RestoreNotKept {
+			if more, r := k.restore(d, was, input); len(more) > 0 || r.Outcome == RestoreNotKept {
 				events, restored = append(events, more...), append(restored, r)
 			}
 		case d.CreatedSeq > revision && deleteNewer:
@@ -72,15 +72,19 @@ func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
 }
 
 // restore decides the events that return d to was. Origin and expiry are not restored: the origin
-// identifies the document, and an old expiry could erase it immediately.
-func (d *Document) restore(was *Document, input *Input) (events []Event, r Restored) {
+// identifies the document, and an old expiry could erase it immediately. Text gets back the rule that it had, in
+// addition to the current one.
+func (k *KB) restore(d, was *Document, input *Input) (events []Event, r Restored) {
 	r = Restored{ID: d.ID, Name: was.Name, Outcome: RestoreDone, FormerVersion: was.Live.Version, Version: d.Version}
 	if !d.matchesContent(was, input) {
 		if d.State.Pending() {
 			events = append(events, &DocumentCancelled{ID: d.ID, Version: d.Version})
 		}
 		switch {
-		case input != nil && input.Source.File == d.Source.File: // otherwise deleting a file would miss its document
+		case input != nil && !input.Source.Erased() && input.Source.File == d.Source.File: // otherwise deleting a file would miss its document
+			if rule := k.Access.Policy().intersect(d.access, d.earlierRule(was.Live.Version)); rule.id() != d.Rule {
+				events = slices.Insert(events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: rule}))
+			}
 			r.Version++
 			return append(events, &DocumentAdded{ID: d.ID, Version: r.Version, Name: was.Name, MediaType: input.MediaType, Metadata: was.Metadata,
 				Types: was.Types, Source: input.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: input.Chunking, ExpireAt: d.ExpireAt, Date: was.Date}), r

@@ -1,0 +1,96 @@
+package node_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// readEverything returns all that a caller gets about a document, including errors, by every route to its text.
+func (w *world) readEverything(c *nodetest.Clients, id string, revision int64) string {
+	ctx, name := w.Context(), w.name()+"/documents/"+id
+	var out strings.Builder
+	note := func(response any, err error) { fmt.Fprintln(&out, response, err) }
+	for _, asOf := range []int64{0, revision} {
+		note(c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "plan", AsOfRevision: asOf}))
+	}
+	for version := range int64(3) {
+		note(c.Documents.GetDocumentText(ctx, &granaryv1.GetDocumentTextRequest{Name: name, Version: version}))
+		note(c.Documents.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: name, Version: version}))
+	}
+	note(c.Search.Suggest(ctx, &granaryv1.SuggestRequest{KnowledgeBase: w.kb, Query: secretWord[:4]}))
+	note(c.Documents.ListChunks(ctx, &granaryv1.ListChunksRequest{Parent: name}))
+	note(c.Events.ListDocumentEvents(ctx, &granaryv1.ListDocumentEventsRequest{Name: name}))
+	return out.String()
+}
+
+func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
+	t.Parallel()
+	w := newPermissionWorld(t)
+	everyone := inlineRule(nil, []string{"everyone"})
+	ada, bob := w.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}}), w.clientsOf(auth.Grant{Subject: "bob", Roles: []string{"viewer"}})
+	token := mint(t, w.w.base, w.admin, &granaryv1.TokenScope{KnowledgeBases: []string{w.kb}, Filter: `metadata.name != "` + secretWord + `.txt"`})
+	for _, c := range []struct {
+		id       string
+		rule     *granaryv1.AccessRule
+		outsider *nodetest.Clients
+	}{{"filtered", nil, token}, {"ruled", inlineRule(nil, []string{"user:ada"}), bob}} {
+		w.add(c.id, secretWord+".txt", "The plan is "+secretWord+".", c.rule)
+		revision := ok(w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}))(t).GetKnowledgeBase().GetRevision()
+		wider := everyone
+		if c.rule == nil {
+			wider = nil
+		}
+		for _, edition := range [][2]string{{"public.pdf", "%PDF-1.4\ncut off"}, {"public.txt", "The plan is public."}} {
+			ok(w.admin.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(edition[1])},
+				Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: c.id, DisplayName: edition[0], Access: wider, Metadata: map[string]string{"name": "public"}}}))(t)
+			awaitIdle(t, w.admin, w.kb)
+			if got := w.readEverything(c.outsider, c.id, revision); strings.Contains(got, secretWord) {
+				t.Errorf("%s after %s: an outsider reads\n%s", c.id, edition[0], got)
+			}
+			if got := w.readEverything(ada, c.id, revision); !strings.Contains(got, "is "+secretWord) {
+				t.Errorf("%s after %s: its reader has lost the text:\n%s", c.id, edition[0], got)
+			}
+		}
+		w.expect(c.id, c.outsider)
+		ok(w.admin.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + c.id}))(t)
+	}
+}
+
+func TestADraftHidesASourceWithARule_M4(t *testing.T) {
+	t.Parallel()
+	w, ctx := newPermissionWorld(t), t.Context()
+	bob := w.clientsOf(auth.Grant{Subject: "bob", Roles: []string{"editor"}})
+	draft := ok(w.admin.Drafts.CreateDraft(ctx, &granaryv1.CreateDraftRequest{Parent: w.name()}))(t).GetDraft().GetName()
+	add := func(c *nodetest.Clients, id string, rule *granaryv1.AccessRule) error {
+		_, err := c.Drafts.AddDraftSource(ctx, &granaryv1.AddDraftSourceRequest{Parent: draft, Source: &granaryv1.AddDraftSourceRequest_Text{Text: id},
+			Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: id, Access: rule}})
+		return err
+	}
+	for _, err := range []error{add(w.admin, secretWord, inlineRule(nil, []string{"user:ada"})), add(w.admin, secretWord, nil), add(bob, "open", nil)} {
+		ok(0, err)(t)
+	}
+	if got := ok(bob.Drafts.GetDraft(ctx, &granaryv1.GetDraftRequest{Name: draft}))(t).GetDraft(); len(got.GetSources()) != 1 || got.GetSourceCount() != 1 {
+		t.Errorf("the draft is %v", got)
+	}
+	want := func(reason string) func(any, error) {
+		return func(_ any, err error) {
+			t.Helper()
+			if got := reasonOrNone(t, err); got != reason {
+				t.Errorf("got %v, want %s", err, reason)
+			}
+		}
+	}
+	missing, refused := want(kb.ReasonDraftNotFound), want(kb.ReasonAllDocumentsRequired)
+	missing(bob.Drafts.PreviewDraft(ctx, &granaryv1.PreviewDraftRequest{Name: draft + "/sources/1"}))
+	missing(bob.Drafts.RemoveDraftSource(ctx, &granaryv1.RemoveDraftSourceRequest{Name: draft + "/sources/1"}))
+	refused(nil, add(bob, secretWord, nil))
+	refused(bob.Drafts.EstimateDraft(ctx, &granaryv1.EstimateDraftRequest{Name: draft}))
+	refused(bob.Drafts.CommitDraft(ctx, &granaryv1.CommitDraftRequest{Name: draft}))
+	refused(bob.Drafts.DeleteDraft(ctx, &granaryv1.DeleteDraftRequest{Name: draft}))
+}
