@@ -10,9 +10,11 @@ import (
 
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/connector/website"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/pagerules"
 	"granary.dev/granary/internal/pipeline/site"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -24,7 +26,7 @@ const pageAttempts = 3
 // syncPage adds a new page or holds the change of a known one, and records the outcome.
 func (r *crawl) syncPage(list *site.Listing, p site.Page) {
 	var err error
-	if d := r.known[p.URL]; d == nil || !r.isUnchanged(d, p) {
+	if d := r.known[p.URL]; d == nil || r.hasOtherRules(d) || !r.isUnchanged(d, p) {
 		err = r.updateWithRetry(list, p, d, nil)
 	}
 	r.record(p, err)
@@ -89,6 +91,13 @@ func (r *crawl) isUnchanged(d *kb.Document, p site.Page) bool {
 	return !r.all && !d.IsDeadLetter() && !p.Changed.IsZero() && p.Changed.Add(margin).Before(checked)
 }
 
+func (r *crawl) pageRules() pagerules.Rules { return website.PageRules(r.connection().Settings) }
+
+// hasOtherRules reports whether a page was extracted by other rules than the website has now.
+func (r *crawl) hasOtherRules(d *kb.Document) bool {
+	return r.ownsDocument(d) && r.pageRules().Apply(d.MediaType) != d.MediaType
+}
+
 // redirectError means that a page redirects to another listed page of the website.
 type redirectError struct{ to string }
 
@@ -109,7 +118,7 @@ func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved
 	}
 	defer w.Abort()
 	var known fetch.Validators
-	if d != nil && d.Source.URL == p.URL && !d.IsDeadLetter() { // a document that failed for good is retried even if unchanged
+	if d != nil && d.Source.URL == p.URL && !d.IsDeadLetter() && !r.hasOtherRules(d) { // a document that failed for good is retried even if unchanged
 		known = fetch.Validators{ETag: d.Source.ETag, LastModified: d.Source.LastModified}
 	}
 	body := &site.Sample{}
@@ -124,7 +133,7 @@ func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved
 		return &redirectError{to: got.FinalURL}
 	case d == nil && r.cfg.Crawler.IsDuplicate(r.ctx, list, p, got.MediaType, body):
 		return errDuplicate
-	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.IsDeadLetter():
+	case got.Unchanged, d != nil && got.SHA256 == d.Source.SHA256 && !d.IsDeadLetter() && !r.hasOtherRules(d):
 		return nil
 	}
 	if _, inspectable := body.Bytes(); d == nil || d.Source.Blob == "" || !inspectable {
@@ -149,7 +158,7 @@ func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, w journal.BlobW
 	if err != nil {
 		return err
 	}
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: got.MediaType}
+	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: r.pageRules().Apply(got.MediaType)}
 	if d == nil {
 		spec.DisplayName = pageName(p.URL) // an existing document keeps its name
 	}

@@ -112,7 +112,7 @@ func (s *Sources) Apply(old *kb.Site, in *granaryv1.Connector, mask []string) (*
 			return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid, "update_mask: %q cannot be changed", path).With("path", path)
 		}
 	}
-	if out.IsWebsite() && len(c.Secrets)+len(c.Include)+len(c.Exclude)+c.RequestsPerMinute == 0 {
+	if out.IsWebsite() && len(c.Settings)+len(c.Secrets)+len(c.Include)+len(c.Exclude)+c.RequestsPerMinute == 0 {
 		out.Connection = nil // earlier releases can read it
 	}
 	return &out, checkPatterns(slices.Concat(c.Include, c.Exclude))

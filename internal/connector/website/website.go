@@ -16,15 +16,19 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/pagerules"
 	"granary.dev/granary/internal/pipeline/site"
 )
 
 // The names of the settings.
 const (
-	URL      = "url"
-	MaxPages = "max_pages"
-	headers  = "headers"
-	cookie   = "cookie"
+	URL             = "url"
+	MaxPages        = "max_pages"
+	extract         = "extract"
+	includeSelector = "include_selector"
+	excludeSelector = "exclude_selector"
+	headers         = "headers"
+	cookie          = "cookie"
 )
 
 // Type declares the connector. Its New only validates.
@@ -35,6 +39,9 @@ func Type() connector.Type {
 		Settings: []connector.Setting{
 			{Name: URL, Title: "URL", Required: true, Help: "The address of the website, of a section, or of a sitemap or feed."},
 			{Name: MaxPages, Title: "Maximum pages", Help: "The most pages to sync, up to 100000; 10000 if empty."},
+			{Name: extract, Title: "Text to extract", Help: "What to index of a page: main for its main content, or all; main if empty."},
+			{Name: includeSelector, Title: "CSS selectors to include", Help: "The only elements to index, such as article, #content."},
+			{Name: excludeSelector, Title: "CSS selectors to exclude", Help: "Elements to leave out, such as .banner, #feedback."},
 			{Name: headers, Title: "Headers", Secret: true, Multiline: true, Help: "Request headers for this host, one on each line, such as Authorization: Bearer TOKEN."},
 			{Name: cookie, Title: "Cookie", Secret: true, Help: "The cookies for this host, such as session=VALUE."},
 		},
@@ -51,8 +58,35 @@ func validate(values connector.Values) error {
 	if !strings.HasPrefix(values[URL], "https://") && !strings.HasPrefix(values[URL], "http://") {
 		return connector.SettingErrorf(connector.InvalidSetting, URL, "url must be an address that starts with https:// or http://")
 	}
+	if err := validatePageRules(values); err != nil {
+		return err
+	}
 	_, err := Header(values)
 	return err
+}
+
+func validatePageRules(values connector.Values) error {
+	if !slices.Contains([]string{"", "main", "all"}, values[extract]) {
+		return connector.SettingErrorf(connector.InvalidSetting, extract, "extract must be main or all")
+	}
+	for _, name := range []string{excludeSelector, includeSelector} {
+		if values[name] == "" {
+			continue
+		}
+		err := PageRules(values).CheckSize()
+		if err == nil {
+			_, err = pagerules.Compile(values[name])
+		}
+		if err != nil {
+			return connector.SettingErrorf(connector.InvalidSetting, name, "%s: %v", name, err)
+		}
+	}
+	return nil
+}
+
+// PageRules returns the rules for extracting the pages of a website.
+func PageRules(settings map[string]string) pagerules.Rules {
+	return pagerules.Rules{WholePage: settings[extract] == "all", Include: settings[includeSelector], Exclude: settings[excludeSelector]}
 }
 
 // Header returns the request headers of a website's secrets.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -81,15 +82,21 @@ func (k *KB) addContent(r AddRequest) (Addition, error) {
 	switch {
 	case d == nil:
 		return k.addNew(r, id)
-	case r.OnDuplicate != DuplicateNewVersion && d.isUpToDate(r.Source) && !d.changesCharset(r):
+	case r.OnDuplicate != DuplicateNewVersion && d.isUpToDate(r.Source) && !d.changesParsing(r):
 		return k.Documents.updateDescription(r, d), nil
 	}
 	return k.nextVersion(r, d)
 }
 
-// changesCharset reports whether the request specifies another charset than d was decoded with, in
-// which case the same bytes are a different text.
-func (d *Document) changesCharset(r AddRequest) bool {
+// pageRuleParameter matches the parameters of a media type that select parts of a web page.
+var pageRuleParameter = regexp.MustCompile(`(?i); *(extract|include|exclude)=`)
+
+// changesParsing reports whether the request specifies another charset or other parts of a page than d
+// was parsed with, in which case the same bytes are a different text.
+func (d *Document) changesParsing(r AddRequest) bool {
+	if r.MediaType != "" && pageRuleParameter.MatchString(r.MediaType+d.MediaType) {
+		return r.MediaType != d.MediaType
+	}
 	return strings.Contains(strings.ToLower(r.MediaType), "charset=") && !strings.EqualFold(r.MediaType, d.MediaType)
 }
 

@@ -103,20 +103,12 @@ func keepArticle(doc *html.Node, head Head) bool {
 		return false
 	}
 	body = body.narrow()
-	parts := []*region{body}
+	var parts []*html.Node
 	if title != nil && !body.contains(title) && !title.contains(body) {
-		parts = slices.Concat([]*region{title}, page.leadBetween(title, body), parts)
+		parts = append([]*html.Node{title.node}, page.leadBetween(title, body)...)
 	}
 	body.removeBoilerplate()
-	main := &html.Node{Type: html.ElementNode, DataAtom: atom.Main, Data: "main"}
-	for _, r := range parts {
-		r.node.Parent.RemoveChild(r.node)
-		main.AppendChild(r.node)
-	}
-	for doc.FirstChild != nil {
-		doc.RemoveChild(doc.FirstChild)
-	}
-	doc.AppendChild(main)
+	keepOnly(doc, append(parts, body.node))
 	return true
 }
 
@@ -143,7 +135,7 @@ func (r *region) findTitle(head Head) (title *region) {
 }
 
 // leadBetween returns the paragraphs after the title and before the body.
-func (r *region) leadBetween(title, body *region) (lead []*region) {
+func (r *region) leadBetween(title, body *region) (lead []*html.Node) {
 	started, ended := false, false
 	r.walk(func(c *region) bool {
 		started, ended = started || c == title, ended || c == body
@@ -151,7 +143,7 @@ func (r *region) leadBetween(title, body *region) (lead []*region) {
 		case ended || c == title || c.isExcluded() && !c.anchor:
 			return false
 		case started && c.ownProse() >= minLead && !c.contains(body):
-			lead = append(lead, c)
+			lead = append(lead, c.node)
 			return false
 		}
 		return true

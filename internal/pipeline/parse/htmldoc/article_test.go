@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
@@ -54,6 +55,24 @@ func TestPagesThatAreNoArticleKeepTheirText_K4(t *testing.T) {
 		"listing":    declaresArticle + body + strings.Repeat(teaser, 20),
 	} {
 		t.Run(name, func(t *testing.T) { wantText(t, page, []string{"ninety years", "Larch"}, nil) })
+	}
+}
+
+func TestTheMediaTypeSelectsThePartsOfAPage_K4(t *testing.T) {
+	page := []byte(`<nav><a href=/>Home</a></nav><div id=doc><p>Rye<p class=ad>Buy</div><aside><b class=x>Oats</b><b class=x>Spelt</b></aside>`)
+	for params, want := range map[string]string{
+		`extract=all; exclude=aside`:           "p Home\np Rye\np Buy",
+		`include="#doc, .x"; exclude=".ad"`:    "p Rye\np Oats\np Spelt",
+		`include="#doc, .x"; exclude="aside"`:  "p Rye\np Buy",
+		`include=".gone"; exclude="aside,.ad"`: "p Rye",
+	} {
+		p := parsetest.MustParse(t, "a", "text/html; "+params, page)
+		if parsetest.WantOutline(t, p, want); (len(p.Warnings) > 0) != strings.Contains(params, "gone") {
+			t.Errorf("%s: warnings %q", params, p.Warnings)
+		}
+	}
+	for _, params := range []string{`include="p["`, `exclude=.a, .b`, `extract=some`} {
+		parsetest.WantReason(t, core.FromBytes("a", "text/html; "+params, page), core.ReasonUnsupported)
 	}
 }
 

@@ -57,7 +57,7 @@ func chapter(j *core.Job, b *core.Builder, part string, styles classStyles) (war
 		return nil, err
 	}
 	t := core.DecodeText(raw, core.FirstOf(j.DeclaredCharset(core.KindXML, raw), j.DeclaredCharset(core.KindHTML, raw)))
-	_, err = styledPage(b, t.Text, false, styles)
+	_, err = styledPage(b, t.Text, selection{}, styles)
 	return t.Warnings, err
 }
 

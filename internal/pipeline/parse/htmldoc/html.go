@@ -11,15 +11,22 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Parse extracts a page without its site's navigation. HTML inside of another file has none.
+// Parse extracts a page without its site's navigation, or the parts that its media type selects.
 func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
+	selected, err := selectionOf(j)
+	if err != nil {
+		return nil, err
+	}
 	b := j.NewBuilder()
-	head, err := Page(b, t.Text, j.Depth == 0)
+	head, err := styledPage(b, t.Text, selected, nil)
 	if err != nil {
 		return nil, err
 	}
 	out := b.Done(core.TypeHTML)
 	out.Charset, out.Warnings = t.Charset, t.Warnings
+	if head.noMatch {
+		out.Warnings = append(out.Warnings, warnNoMatch)
+	}
 	if head.needsScripts {
 		out.Warnings = append(out.Warnings, warnNeedsScripts)
 		if len(out.Blocks) == 1 && len(out.Text) <= maxPlaceholder && placeholder.MatchString(out.Text) {
@@ -32,23 +39,23 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 
 // Page adds the text of a page. Of a page of a site it leaves out the navigation, unless that is all it has.
 func Page(b *core.Builder, src string, ofSite bool) (Head, error) {
-	return styledPage(b, src, ofSite, nil)
+	return styledPage(b, src, selection{mainContent: ofSite}, nil)
 }
 
-func styledPage(b *core.Builder, src string, ofSite bool, styles classStyles) (Head, error) {
+func styledPage(b *core.Builder, src string, selected selection, styles classStyles) (Head, error) {
 	doc, err := parseDOM(b.Job, src)
 	if err != nil {
 		return Head{}, err
 	}
 	styles.apply(doc)
 	head, before := readHead(doc), len(b.Blocks)
-	pruned := ofSite && keepArticle(doc, head)
-	pruned = ofSite && dropNavigation(doc) || pruned
+	pruned := selected.apply(doc, &head)
 	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
 		return Head{}, err
 	}
 	if pruned && len(b.Blocks) == before {
-		return styledPage(b, src, false, styles)
+		selected.mainContent = false
+		return styledPage(b, src, selected, styles)
 	}
 	head.needsScripts = b.Job.Depth == 0 && needsScripts(doc, b.Text.String())
 	return head, nil
@@ -134,6 +141,7 @@ type Head struct {
 	title, lang  string
 	meta         map[string]string
 	needsScripts bool
+	noMatch      bool // the include selector matched nothing
 }
 
 // Describe copies what the head says of a page into the result.
