@@ -9,14 +9,14 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// systemName matches lock files of office programs, recycle bins, and what Windows, macOS and NAS
+// systemName matches editors' backup and lock files, recycle bins, and what Windows, macOS and NAS
 // devices keep for themselves. Names that start with a dot are skipped anyway.
-var systemName = regexp.MustCompile(`(?i)^(~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|` +
+var systemName = regexp.MustCompile(`(?i)^(.+~|#.+#|.+\.(bak|wbk)|~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|` +
 	`\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|` +
 	`[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream))$`)
 
-// IsSystem reports whether a file or folder belongs to the operating system, a NAS or an office
-// program, and is therefore no document.
+// IsSystem reports whether a file or folder belongs to the operating system, a NAS or an
+// editor, and is therefore no document.
 func IsSystem(name string) bool { return systemName.MatchString(name) }
 
 // Normalize converts a file name to the text that people type: UTF-8 in composed form (NFC), where

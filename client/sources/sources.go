@@ -9,6 +9,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -152,7 +153,7 @@ func Unsupported(name string) bool {
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".png", ".jpg", ".jpeg", ".gif", ".bmp", ".ico", ".tif", ".tiff", ".webp", ".heic", ".avif", ".psd", ".ai", ".eps", ".raw",
 		".mp3", ".wav", ".flac", ".ogg", ".m4a", ".aac", ".mp4", ".m4v", ".mov", ".avi", ".mkv", ".webm", ".wmv",
-		".zip", ".gz", ".tgz", ".bz2", ".xz", ".zst", ".7z", ".rar", ".tar", ".jar", ".war", ".whl", ".deb", ".rpm", ".apk",
+		".xz", ".7z", ".rar", ".jar", ".war", ".whl", ".deb", ".rpm", ".apk",
 		".dmg", ".iso", ".img", ".cab", ".msi",
 		".exe", ".dll", ".so", ".dylib", ".a", ".o", ".obj", ".lib", ".class", ".pyc", ".pyo", ".wasm", ".bin", ".dat",
 		".ttf", ".otf", ".woff", ".woff2", ".eot",
@@ -162,4 +163,9 @@ func Unsupported(name string) bool {
 		return true
 	}
 	return false
+}
+
+// IsArchive reports whether the extension is that of an archive whose files become documents.
+func IsArchive(name string) bool {
+	return slices.Contains([]string{".zip", ".tar", ".tgz", ".gz", ".tbz2", ".bz2", ".tzst", ".zst"}, strings.ToLower(filepath.Ext(name)))
 }

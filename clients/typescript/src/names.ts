@@ -14,9 +14,9 @@ export function idWithHash(name: string, sha256: string): string {
   return `${readable.replace(/^[-._]+|[-._]+$/g, "") || "doc"}-${sha256.slice(0, 8)}`;
 }
 
-/** Lock files of office programs, recycle bins, and what Windows, macOS and NAS devices keep for themselves. */
+/** Editors' backup and lock files, recycle bins, and what Windows, macOS and NAS devices keep for themselves. */
 const system =
-  /^(~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream))$/i;
+  /^(.+~|#.+#|.+\.(bak|wbk)|~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream))$/i;
 
 /** Reports whether a folder entry with this name is skipped. */
 export function hidden(name: string): boolean {
@@ -27,7 +27,7 @@ export function hidden(name: string): boolean {
 export const noText = new Set(
   `.png .jpg .jpeg .gif .bmp .ico .tif .tiff .webp .heic .avif .psd .ai .eps .raw
   .mp3 .wav .flac .ogg .m4a .aac .mp4 .m4v .mov .avi .mkv .webm .wmv
-  .zip .gz .tgz .bz2 .xz .zst .7z .rar .tar .jar .war .whl .deb .rpm .apk
+  .xz .7z .rar .jar .war .whl .deb .rpm .apk
   .dmg .iso .img .cab .msi
   .exe .dll .so .dylib .a .o .obj .lib .class .pyc .pyo .wasm .bin .dat
   .ttf .otf .woff .woff2 .eot

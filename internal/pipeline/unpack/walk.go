@@ -105,7 +105,7 @@ func (w *walker) compressed(l level, stream io.Reader) error {
 		return err
 	}
 	name := path.Base(cleanPath(l.name))
-	if isArchiveName(name) {
+	if sources.IsArchive(name) {
 		name = strings.TrimSuffix(name, path.Ext(name))
 	}
 	return w.spool(r, func(data *io.SectionReader) error {
@@ -194,13 +194,13 @@ func (w *walker) countFile() error {
 // entry handles a regular file: it skips it, expands it or visits it.
 func (w *walker) entry(l level, entry entryName, size int64, open func() (io.ReadCloser, error)) error {
 	name, key := cleanPath(entry.text), l.keys+cleanPath(entry.key)
-	full, nested, limits := l.prefix+name, isArchiveName(name), w.source.Limits
+	full, nested, limits := l.prefix+name, sources.IsArchive(name), w.source.Limits
 	switch {
 	case slices.ContainsFunc(strings.Split(name, "/"), isHidden):
 		return w.skip("", full)
 	case max(len(full), len(key)) > maxPathBytes:
 		return w.skip("path too long", full)
-	case !nested && sources.Unsupported(name):
+	case sources.Unsupported(name):
 		return w.skip("image or unsupported type", full)
 	case !nested && size > limits.MemberBytes:
 		return w.skip(fmt.Sprintf("larger than %d MiB", limits.MemberBytes>>20), full)
@@ -306,8 +306,4 @@ func cleanPath(name string) string {
 
 func isHidden(segment string) bool {
 	return strings.HasPrefix(segment, ".") || segment == "node_modules" || sources.IsSystem(segment)
-}
-
-func isArchiveName(name string) bool {
-	return slices.Contains([]string{".zip", ".tar", ".tgz", ".gz", ".tbz2", ".bz2", ".tzst", ".zst"}, strings.ToLower(path.Ext(name)))
 }

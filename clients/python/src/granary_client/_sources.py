@@ -92,6 +92,7 @@ def _folder(root: Path) -> Iterator[Item]:
 
 
 _SYSTEM = re.compile(
+    r".+~|#.+#|.+\.(bak|wbk)|"
     r"~\$.*|~.*\.tmp|desktop\.ini|(eh)?thumbs\.db|icon\r|__macosx|lost\+found|"
     r"\$recycle\.bin|recycler|system volume information|network trash folder|temporary items|"
     r"[#@]recycle|[#~]snapshot|@eadir|@recently-snapshot|@sharebin|@tmp|.*@syno(resource|eastream)",
@@ -213,15 +214,9 @@ NO_TEXT = frozenset(
         ".mkv",
         ".webm",
         ".wmv",
-        ".zip",
-        ".gz",
-        ".tgz",
-        ".bz2",
         ".xz",
-        ".zst",
         ".7z",
         ".rar",
-        ".tar",
         ".jar",
         ".war",
         ".whl",
