@@ -80,7 +80,7 @@ const (
 	minProse   = 50  // the shortest paragraph that counts as running text
 	minLead    = 80  // the shortest paragraph that is kept between the title and the body
 	minArticle = 200 // less running text is no article
-	maxTeaser  = 300 // the longest summary of another page
+	maxTeaser  = 450 // the longest summary of another page
 	maxOutside = 600 // the most text that is given up for a narrower body
 )
 
@@ -193,4 +193,25 @@ func (r *region) removeBoilerplate() {
 		}
 		return !c.isData && kind != atom.Ul && kind != atom.Ol
 	})
+	if !teasersAreContent && !linksAreContent {
+		r.trimEnd()
+	}
+}
+
+// trimEnd removes the teasers after the last text of r, and the headings that are left without text. It
+// reports whether r has no other text.
+func (r *region) trimEnd() bool {
+	if r.inline.own > 0 || r.isData {
+		return false
+	}
+	for _, c := range slices.Backward(r.children) {
+		switch {
+		case c.node.Parent == nil: // removed already
+		case !c.anchor && c.data == 0 && (isHeading(c.node) || c.peripheral && c.kind == content):
+			blank(c.node)
+		case !c.trimEnd():
+			return false
+		}
+	}
+	return true
 }

@@ -36,12 +36,12 @@ func TestAnArticleLosesItsBoilerplate_K4(t *testing.T) {
 <p>It was built by <a class=author href=/w>the wheelwright</a> from the upper village, who also repaired the sluice gate.</p>
 <figure><img src=a.jpg><figcaption>Photo by the miller</figcaption></figure><figure><img src=b.png><figcaption>Figure 2: the axle</figcaption></figure>
 <aside>Never reach into the wheel.</aside><section id=related-work><h2>Related work</h2><pre><span class=comment># oil weekly</span></pre></section>
-<div class=promo><table><tr><th>Part<th>Wood<tr><td>Axle<td>Oak</table></div></div>
+<div class=promo><table><tr><th>Part<th>Wood<tr><td>Axle<td>Oak</table></div><h2>Read on</h2><div><h3><a href=/c>Rye</a></h3>A dark loaf</div></div>
 <div><h3><a href=/b>The weir is cleaned</a></h3><p>Volunteers pulled two bicycles and a stove from the water on Saturday.</p></div>` +
 		sideColumn + `<div id=comments><p>What a fine wheel that is, we will come and see it on Sunday afternoon.</p></div></div>`
 	wantText(t, page,
 		[]string{"A new wheel", "After a summer", "by the wheelwright from", "Figure 2", "Never reach", "Related work", "# oil weekly", "Part: Axle; Wood: Oak"},
-		[]string{"Tell your friends", "Photo by", "Volunteers", "every Friday", "fine wheel"})
+		[]string{"Tell your friends", "Photo by", "Read on", "dark loaf", "Volunteers", "every Friday", "fine wheel"})
 }
 
 func TestPagesThatAreNoArticleKeepTheirText_K4(t *testing.T) {

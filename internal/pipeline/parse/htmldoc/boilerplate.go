@@ -74,7 +74,7 @@ func isPhotoCaption(n *html.Node) bool {
 		}
 		return false
 	}
-	return hasPicture(n.Parent) && !hasMoreText(n, 2*maxTeaser) && !numberedCaption.MatchString(textOf(n))
+	return hasPicture(n.Parent) && !hasMoreText(n, maxOutside) && !numberedCaption.MatchString(textOf(n))
 }
 
 // kindOfName classifies an id or a class by its words, which punctuation or capitals separate.
