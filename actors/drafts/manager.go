@@ -148,18 +148,25 @@ func (m Session) Create(ctx context.Context, r *granaryv1.CreateDraftRequest, pr
 	return m.draftReply(draft), nil
 }
 
-// Get returns a draft with its sources.
-func (m Session) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+// withDraft calls use with the write lock and the draft that find returns.
+func (m *Manager) withDraft(ctx context.Context, id string, find func(context.Context, string) (*kb.Draft, error),
+	use func(*kb.Draft) (*nodev1.KnowledgeBaseReply, error),
+) (*nodev1.KnowledgeBaseReply, error) {
 	unlock, err := m.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	draft, err := m.find(ctx, ID(r.GetName()))
+	draft, err := find(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	return m.draftReply(draft), nil
+	return use(draft)
+}
+
+// Get returns a draft with its sources.
+func (m Session) Get(ctx context.Context, r *granaryv1.GetDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
+	return m.withDraft(ctx, ID(r.GetName()), m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) { return m.draftReply(draft), nil })
 }
 
 // List returns all drafts, without their sources.
@@ -194,71 +201,50 @@ func (m Session) List(ctx context.Context) (*nodev1.KnowledgeBaseReply, error) {
 // Add adds a source to a draft, or replaces the source that it matches. room is the tenant's
 // storage quota in bytes.
 func (m Session) Add(ctx context.Context, id string, s *kb.DraftSource, room int64) (*nodev1.KnowledgeBaseReply, error) {
-	unlock, err := m.lock(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	draft, err := m.find(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	replaced, err := draft.Put(s, room, m.hides)
-	if err == nil {
-		err = m.save(ctx, draft)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if replaced != nil {
-		m.markGarbage(replaced)
-	}
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftSource{DraftSource: &granaryv1.AddDraftSourceResponse{
-		Source: m.sourceProto(id, s), Replaced: replaced != nil}}}, nil
+	return m.withDraft(ctx, id, m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) {
+		replaced, err := draft.Put(s, room, m.hides)
+		if err == nil {
+			err = m.save(ctx, draft)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if replaced != nil {
+			m.markGarbage(replaced)
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_DraftSource{DraftSource: &granaryv1.AddDraftSourceResponse{
+			Source: m.sourceProto(id, s), Replaced: replaced != nil}}}, nil
+	})
 }
 
 // Remove removes a source from a draft.
 func (m Session) Remove(ctx context.Context, r *granaryv1.RemoveDraftSourceRequest) (*nodev1.KnowledgeBaseReply, error) {
-	unlock, err := m.lock(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	draft, err := m.find(ctx, ID(r.GetName()))
-	if err != nil {
-		return nil, err
-	}
-	id := wire.ResourceID(r.GetName())
-	if _, err := draft.Without(m.hides).Find(id); err != nil {
-		return nil, err
-	}
-	removed, err := draft.Remove(id)
-	if err == nil {
-		err = m.save(ctx, draft)
-	}
-	if err != nil {
-		return nil, err
-	}
-	m.markGarbage(removed)
-	return wire.DoneReply(), nil
+	return m.withDraft(ctx, ID(r.GetName()), m.find, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) {
+		id := wire.ResourceID(r.GetName())
+		if _, err := draft.Without(m.hides).Find(id); err != nil {
+			return nil, err
+		}
+		removed, err := draft.Remove(id)
+		if err == nil {
+			err = m.save(ctx, draft)
+		}
+		if err != nil {
+			return nil, err
+		}
+		m.markGarbage(removed)
+		return wire.DoneReply(), nil
+	})
 }
 
 // Delete deletes a draft with its sources.
 func (m Session) Delete(ctx context.Context, r *granaryv1.DeleteDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
-	unlock, err := m.lock(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	draft, err := m.findWhole(ctx, ID(r.GetName()))
-	if err == nil {
-		err = m.deleteDraft(ctx, draft)
-	}
-	if err != nil {
-		return nil, err
-	}
-	m.markGarbage(draft.Sources...)
-	return wire.DoneReply(), nil
+	return m.withDraft(ctx, ID(r.GetName()), m.findWhole, func(draft *kb.Draft) (*nodev1.KnowledgeBaseReply, error) {
+		if err := m.deleteDraft(ctx, draft); err != nil {
+			return nil, err
+		}
+		m.markGarbage(draft.Sources...)
+		return wire.DoneReply(), nil
+	})
 }
 
 // deleteDraft deletes a draft from the store and unregisters it. If unregistering fails, the registration

@@ -29,18 +29,16 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 		return
 	}
 	events, err := cmd.rule()
-	if (err != nil || len(events) == 0) && g.deferUntilVerified(c, verified, func() { g.decideCommand(c, h, cmd, true) }) {
-		return
-	}
 	switch {
+	case err == nil && len(events) > 0:
+		g.record(c, h, events, cmd.reply, cmd.after)
+	case !verified && g.AllCommitted() && !g.HasReadLease():
+		g.WithReadLease(grain.OrReply(c, func() { g.decideCommand(c, h, cmd, true) }))
 	case err != nil:
 		g.answer(c, errorReply(err))
-		return
-	case len(events) == 0:
+	default:
 		g.answer(c, cmd.reply())
-		return
 	}
-	g.record(c, h, events, cmd.reply, cmd.after)
 }
 
 // requestHash identifies a request for idempotency checks. It ignores the fields that the gateway
@@ -64,28 +62,6 @@ func requestHash(m *nodev1.TenantCall) string {
 		w.Salt = nil
 	}
 	return grain.MessageHash(m)
-}
-
-// decide commits the events of a rule that cannot fail, and replies.
-func (g *tenantGrain) decide(c grain.Call, h *nodev1.Header, rule func() []kb.Event, verified bool) {
-	events := rule()
-	if len(events) > 0 {
-		g.record(c, h, events, doneReply, nil)
-		return
-	}
-	if !g.deferUntilVerified(c, verified, func() { g.decide(c, h, rule, true) }) {
-		g.answer(c, doneReply())
-	}
-}
-
-// deferUntilVerified reports whether a reply without a commit has to wait for the read lease. If so, it
-// calls again once ownership is verified.
-func (b *base) deferUntilVerified(c grain.Call, verified bool, again func()) bool {
-	if verified || !b.AllCommitted() || b.HasReadLease() {
-		return false
-	}
-	b.WithReadLease(grain.OrReply(c, again))
-	return true
 }
 
 // record commits the events of a call. It builds the reply once the events are applied, and sends it after

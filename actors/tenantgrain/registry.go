@@ -16,7 +16,7 @@ func (g *tenantGrain) register(c grain.Call, h *nodev1.Header, op *nodev1.Tenant
 	r := op.Register
 	g.subscribe(r.GetId())
 	entry := tenant.KBEntry{ID: r.GetId(), UID: r.GetUid(), DisplayName: r.GetDisplayName(), Workspace: r.GetWorkspace(), Created: r.GetCreateTime().AsTime()}
-	g.decide(c, h, func() []kb.Event { return g.tenant.Register(entry) }, false)
+	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Register(entry), nil }})
 }
 
 // unregister removes a deleted knowledge base from the list and from the subscribers.
@@ -25,7 +25,7 @@ func (g *tenantGrain) unregister(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 	if at, found := slices.BinarySearch(g.subscribers, r.GetId()); found {
 		g.subscribers = slices.Delete(g.subscribers, at, at+1)
 	}
-	g.decide(c, h, func() []kb.Event { return g.tenant.Unregister(r.GetId(), r.GetUid()) }, false)
+	g.execute(c, h, command{reply: doneReply, rule: func() ([]kb.Event, error) { return g.tenant.Unregister(r.GetId(), r.GetUid()), nil }})
 }
 
 // subscribe registers a knowledge base for changes of the settings.

@@ -1,6 +1,7 @@
 package tenantgrain
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -26,28 +27,24 @@ func (g *tenantGrain) getSettings(_ *nodev1.Header, op *nodev1.TenantCall_GetSet
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Settings{Settings: g.settings()}}
 }
 
+// updateConfig commits new default settings, and publishes them before it replies.
 func (g *tenantGrain) updateConfig(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_UpdateConfig) {
-	g.decideConfig(c, h, op.UpdateConfig, false)
-}
-
-func (g *tenantGrain) decideConfig(c grain.Call, h *nodev1.Header, r *granaryv1.UpdateTenantConfigRequest, verified bool) {
-	config := wire.ConfigOf(r.GetDefaultConfig())
-	err := g.checkConfig(config)
-	var events []kb.Event
-	if err == nil {
-		events, err = g.tenant.Configure(r.GetEtag(), config)
-	}
-	if (err != nil || r.GetValidateOnly()) && g.deferUntilVerified(c, verified, func() { g.decideConfig(c, h, r, true) }) {
-		return
-	}
-	switch {
-	case err != nil:
-		g.answer(c, errorReply(err))
-	case r.GetValidateOnly():
-		g.answer(c, g.tenantReply())
-	default:
-		g.configure(c, h, events)
-	}
+	r, config := op.UpdateConfig, wire.ConfigOf(op.UpdateConfig.GetDefaultConfig())
+	var changed *nodev1.TenantSettings // as of this change
+	g.execute(c, h, command{
+		rule: func() ([]kb.Event, error) {
+			events, err := g.tenant.Configure(r.GetEtag(), config)
+			if err = cmp.Or(g.checkConfig(config), err); r.GetValidateOnly() {
+				return nil, err
+			}
+			return events, err
+		},
+		reply: func() *nodev1.TenantReply {
+			changed = g.settings()
+			return g.tenantReply()
+		},
+		after: func(then func()) { g.publish(changed, then) },
+	})
 }
 
 // checkConfig validates default settings, alone and merged with the built-in ones.
@@ -56,16 +53,6 @@ func (b *base) checkConfig(config settings.Config) error {
 		return err
 	}
 	return kb.ConfigError(settings.Resolve(b.cfg.Models.BuiltInConfig(), config, settings.Config{}, settings.Config{}).Violations())
-}
-
-// configure commits new settings and publishes them before it replies.
-func (g *tenantGrain) configure(c grain.Call, h *nodev1.Header, events []kb.Event) {
-	var settings *nodev1.TenantSettings // as of this change
-	reply := func() *nodev1.TenantReply {
-		settings = g.settings()
-		return g.tenantReply()
-	}
-	g.record(c, h, events, reply, func(then func()) { g.publish(settings, then) })
 }
 
 // publishTimeout bounds how long a change of the settings waits for the knowledge bases.

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"net/url"
@@ -182,7 +183,7 @@ func (k *KB) addDistinct(r AddRequest) (Addition, error) {
 		is.Origin = ""
 		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
 	}
-	a, err := k.addNew(r, firstOf(r.ID, r.NewID))
+	a, err := k.addNew(r, cmp.Or(r.ID, r.NewID))
 	if err != nil {
 		return Addition{}, err
 	}
@@ -198,13 +199,6 @@ func deriveID(id, origin string) string {
 		id = strings.TrimRight(id[:most], "-._")
 	}
 	return id + "-" + hex.EncodeToString(sum[:hashed/2])
-}
-
-func firstOf(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }
 
 // refuseDuplicate fails if the target document exists, or if any other document has the same bytes.
@@ -267,7 +261,7 @@ func (ds *Documents) updateDescription(r AddRequest, d *Document) Addition {
 // mergedDescription returns the description of d with the request applied.
 func (ds *Documents) mergedDescription(r AddRequest, d *Document) Description {
 	is := d.description()
-	is.Name = firstOf(r.Name, is.Name)
+	is.Name = cmp.Or(r.Name, is.Name)
 	if len(r.Metadata) > 0 || r.replaceMetadata {
 		is.Metadata, is.Types = d.withFrontMatter(r.Metadata), r.Types
 	}
@@ -277,7 +271,7 @@ func (ds *Documents) mergedDescription(r AddRequest, d *Document) Description {
 	if !r.Date.IsZero() {
 		is.Date = r.Date
 	}
-	is.Batch = firstOf(r.Batch, is.Batch)
+	is.Batch = cmp.Or(r.Batch, is.Batch)
 	switch {
 	case r.Origin != "":
 		is.Origin = r.Origin

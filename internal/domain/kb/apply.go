@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -180,7 +181,7 @@ func (ds *Documents) fillVersion(d *Document, e *DocumentAdded, at time.Time) {
 	d.Attempt, d.Chunked, d.Model, d.Runs, d.Failures, d.Crashes = "", 0, "", 0, 0, 0
 	d.Running, d.RetryAt, d.Error, d.Content = false, time.Time{}, nil, Content{}
 	d.Refetch, d.Kept, d.Unchanged, d.Renewed = e.Refetch, false, false, e.Renewed
-	d.Trace, d.Batch = e.Trace, firstOf(e.Batch, d.Batch)
+	d.Trace, d.Batch = e.Trace, cmp.Or(e.Batch, d.Batch)
 }
 
 // origin returns the origin of a version. Events of the first release have none; there a URL is

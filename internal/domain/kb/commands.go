@@ -78,10 +78,7 @@ func (k *KB) Create(uid string, p Patch) ([]Event, error) {
 
 // Update decides a change of description, configuration or retention along mask paths.
 func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
-	if err := k.Exists(); err != nil {
-		return nil, err
-	}
-	if err := CheckEtag(etag, k.Etag()); err != nil {
+	if err := cmp.Or(k.Exists(), CheckEtag(etag, k.Etag())); err != nil {
 		return nil, err
 	}
 	if len(mask) == 0 {
@@ -124,10 +121,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 
 // Move decides a move to another workspace. It returns no events if the knowledge base is already there.
 func (k *KB) Move(etag, workspace string) ([]Event, error) {
-	if err := k.Exists(); err != nil {
-		return nil, err
-	}
-	if err := CheckEtag(etag, k.Etag()); err != nil {
+	if err := cmp.Or(k.Exists(), CheckEtag(etag, k.Etag())); err != nil {
 		return nil, err
 	}
 	workspace = WorkspaceOr(workspace)
@@ -150,10 +144,7 @@ func CheckEtag(got, want string) error {
 
 // Delete decides the deletion of the whole knowledge base.
 func (k *KB) Delete(etag string) ([]Event, error) {
-	if err := k.Exists(); err != nil {
-		return nil, err
-	}
-	if err := CheckEtag(etag, k.Etag()); err != nil {
+	if err := cmp.Or(k.Exists(), CheckEtag(etag, k.Etag())); err != nil {
 		return nil, err
 	}
 	return []Event{&DeleteRequested{}}, nil

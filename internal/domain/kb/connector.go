@@ -286,4 +286,6 @@ func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, erro
 }
 
 // hasRuleByHand reports whether a connector's document has an access rule that does not come from the connector.
-func (d *Document) hasRuleByHand() bool { return d.Rule != "" && !d.IsWithheld() && (d.Item == nil || !d.Item.SetsAccess) }
+func (d *Document) hasRuleByHand() bool {
+	return d.Rule != "" && !d.IsWithheld() && (d.Item == nil || !d.Item.SetsAccess)
+}

@@ -81,7 +81,7 @@ func (s *DraftSource) Request() AddRequest {
 
 // same reports whether two sources identify the same document.
 func (s *DraftSource) same(o *DraftSource) bool {
-	from, other := firstOf(s.Origin, s.Source.URL), firstOf(o.Origin, o.Source.URL)
+	from, other := cmp.Or(s.Origin, s.Source.URL), cmp.Or(o.Origin, o.Source.URL)
 	switch {
 	case from != "" || other != "":
 		return from == other

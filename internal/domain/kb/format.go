@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"strings"
@@ -153,7 +154,7 @@ func (k *KB) addFirst(r AddRequest) (Addition, error) {
 	}
 	switch {
 	case d == nil:
-		return k.addNew(r, firstOf(r.ID, r.NewID))
+		return k.addNew(r, cmp.Or(r.ID, r.NewID))
 	case r.OnDuplicate == DuplicateFail:
 		return Addition{}, duplicateError(d, "a document with the same id or source already exists")
 	case r.OnDuplicate == DuplicateNewVersion, !d.has(r.Source), d.State == StateFailed, d.State == StateCancelled:

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -245,7 +246,7 @@ func (gs *Generations) apply(at time.Time, e Event) (rewrite func(*Document) *Do
 		next := e.Generation
 		next.Begun = at
 		g.Building, g.Last = &next, e.ID
-		g.Serving.Model = firstOf(g.Serving.Model, e.Serving)
+		g.Serving.Model = cmp.Or(g.Serving.Model, e.Serving)
 		if e.Model != g.Serving.Model {
 			g.Declined = ""
 		}

@@ -1,5 +1,7 @@
 package kb
 
+import "cmp"
+
 // Adding a URL again refetches it as the next version of its document. That version starts with
 // the stored bytes. If the page is unchanged, all results derived from them are reused, and only
 // unfinished work is done.
@@ -50,7 +52,7 @@ func applyFetched(d *Document, e *DocumentFetched) {
 		}
 	}
 	d.Source, d.Refetch, d.Kept = e.Source, false, false
-	d.MediaType, d.Name = firstOf(d.MediaType, e.MediaType), firstOf(d.Name, e.Name)
+	d.MediaType, d.Name = cmp.Or(d.MediaType, e.MediaType), cmp.Or(d.Name, e.Name)
 }
 
 // applyUnchanged assigns the searchable content to the newest version.
@@ -58,7 +60,7 @@ func applyUnchanged(d *Document, e *DocumentUnchanged) {
 	live := *d.Live
 	live.Version = d.Version
 	d.Live, d.Unchanged, d.Refetch, d.Kept = &live, true, false, false
-	d.Source, d.MediaType = e.Source, firstOf(d.MediaType, e.Source.MediaType)
+	d.Source, d.MediaType = e.Source, cmp.Or(d.MediaType, e.Source.MediaType)
 	d.Running, d.Error = false, nil
 	d.Attempt, d.Chunked, d.Model, d.Content = live.Attempt, live.Chunks, live.Model, live.Content
 }

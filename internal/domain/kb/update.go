@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -68,7 +69,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 		is.Date = r.Date
 		return checkDate("document.document_time", r.Date)
 	case "origin":
-		is.Origin = firstOf(r.Origin, d.Source.URL)
+		is.Origin = cmp.Or(r.Origin, d.Source.URL)
 		holder := k.Documents.fromOrigin(is.Origin)
 		if holder == nil || holder.ID == d.ID {
 			return nil

@@ -150,16 +150,14 @@ const (
 // of the settings measured on paraphrased questions (see docs/design/relevance.md).
 func BuiltIn(model string) Config {
 	return Config{
-		Chunking:  ChunkingConfig{TargetWords: ptr(120), MaxWords: ptr(150), OverlapSentences: ptr(1)},
+		Chunking:  ChunkingConfig{TargetWords: new(120), MaxWords: new(150), OverlapSentences: new(1)},
 		Embedding: EmbeddingConfig{Model: &model},
-		Retrieval: RetrievalConfig{Mode: ptr(ModeHybrid), TopN: ptr(10), KeywordWeight: ptr(0.5),
-			Fusion: ptr(FusionConvex), MinScore: ptr(0.0), Candidates: ptr(100), Rerank: ptr(true), Diversity: ptr(0.5),
-			TypoTolerance: ptr(true), Synonyms: ptr(""),
-			MaxPerDocument: ptr(0), RecencyWeight: ptr(0.0), RecencyHalfLifeDays: ptr(365), DateKey: ptr(""), PreferLatest: ptr(true)},
+		Retrieval: RetrievalConfig{Mode: new(ModeHybrid), TopN: new(10), KeywordWeight: new(0.5),
+			Fusion: new(FusionConvex), MinScore: new(0.0), Candidates: new(100), Rerank: new(true), Diversity: new(0.5),
+			TypoTolerance: new(true), Synonyms: new(""),
+			MaxPerDocument: new(0), RecencyWeight: new(0.0), RecencyHalfLifeDays: new(365), DateKey: new(""), PreferLatest: new(true)},
 	}
 }
-
-func ptr[T any](v T) *T { return &v }
 
 // Resolve decides every field: call > knowledge base > tenant > built-in.
 // builtIn must be complete.

@@ -119,20 +119,17 @@ func (t *Tenant) Onboard(s Spec, k APIKey) ([]kb.Event, error) {
 	return append(events, &KeyCreated{Key: k}), nil
 }
 
-// exists fails for a tenant that is unknown or being erased.
-func (t *Tenant) exists() error {
+// checkCurrent fails for a tenant that is unknown, is being erased, or has another etag.
+func (t *Tenant) checkCurrent(etag string) error {
 	if !t.Known() || t.lifecycle.Purging {
 		return kb.Errorf(kb.CodeNotFound, kb.ReasonTenantNotFound, "tenant %q does not exist", t.id).With("tenant", t.id)
 	}
-	return nil
+	return kb.CheckEtag(etag, t.Etag())
 }
 
 // Update decides a change of what an operator sets; no events when nothing changes.
 func (t *Tenant) Update(etag string, s Spec) ([]kb.Event, error) {
-	if err := t.exists(); err != nil {
-		return nil, err
-	}
-	if err := kb.CheckEtag(etag, t.Etag()); err != nil {
+	if err := t.checkCurrent(etag); err != nil {
 		return nil, err
 	}
 	if err := s.check(); err != nil {
@@ -146,10 +143,7 @@ func (t *Tenant) Update(etag string, s Spec) ([]kb.Event, error) {
 
 // Suspend decides a suspension. It returns no events if the tenant is already suspended for that reason.
 func (t *Tenant) Suspend(etag, reason string) ([]kb.Event, error) {
-	if err := t.exists(); err != nil {
-		return nil, err
-	}
-	if err := kb.CheckEtag(etag, t.Etag()); err != nil {
+	if err := t.checkCurrent(etag); err != nil {
 		return nil, err
 	}
 	if t.lifecycle.Suspended && t.lifecycle.Reason == reason {
@@ -160,10 +154,7 @@ func (t *Tenant) Suspend(etag, reason string) ([]kb.Event, error) {
 
 // Resume decides the end of a suspension; no events when there is none.
 func (t *Tenant) Resume(etag string) ([]kb.Event, error) {
-	if err := t.exists(); err != nil {
-		return nil, err
-	}
-	if err := kb.CheckEtag(etag, t.Etag()); err != nil {
+	if err := t.checkCurrent(etag); err != nil {
 		return nil, err
 	}
 	if !t.lifecycle.Suspended {
@@ -175,10 +166,7 @@ func (t *Tenant) Resume(etag string) ([]kb.Event, error) {
 // Delete decides the deletion, final at purgeAt; no events when it is decided for
 // that time or an earlier one.
 func (t *Tenant) Delete(etag string, purgeAt time.Time) ([]kb.Event, error) {
-	if err := t.exists(); err != nil {
-		return nil, err
-	}
-	if err := kb.CheckEtag(etag, t.Etag()); err != nil {
+	if err := t.checkCurrent(etag); err != nil {
 		return nil, err
 	}
 	if !t.lifecycle.PurgeAt.IsZero() && !purgeAt.Before(t.lifecycle.PurgeAt) {
@@ -189,10 +177,7 @@ func (t *Tenant) Delete(etag string, purgeAt time.Time) ([]kb.Event, error) {
 
 // Undelete decides that a deleted tenant stays; no events when it is not deleted.
 func (t *Tenant) Undelete(etag string) ([]kb.Event, error) {
-	if err := t.exists(); err != nil {
-		return nil, err
-	}
-	if err := kb.CheckEtag(etag, t.Etag()); err != nil {
+	if err := t.checkCurrent(etag); err != nil {
 		return nil, err
 	}
 	if t.lifecycle.PurgeAt.IsZero() {
