@@ -18,9 +18,9 @@ import (
 // The operations of ConnectorService. Their runs belong to siteSyncs.
 
 // connectorChange returns the connector that a call would store, and the events that store it.
-type connectorChange func(*kbGrain, *nodev1.KnowledgeBaseCall) (*kb.Site, []kb.Event, error)
+type connectorChange func(*kbGrain, *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error)
 
-func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Site, []kb.Event, error) {
+func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error) {
 	r := m.GetCreateConnector()
 	s, err := g.cfg.Sites.Apply(sourcesync.Blank(r.GetConnectorId(), r.GetConnector().GetType()), r.GetConnector(), sourcesync.AllFields())
 	if err != nil {
@@ -30,7 +30,7 @@ func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Site, []kb.Ev
 	return s, events, err
 }
 
-func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Site, []kb.Event, error) {
+func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error) {
 	r := m.GetUpdateConnector()
 	s, err := g.kb.Connectors.Find(wire.ResourceID(r.GetConnector().GetName()))
 	if err == nil {
@@ -74,9 +74,9 @@ func needsCheck(m *nodev1.KnowledgeBaseCall) bool {
 }
 
 // inspectSource runs a check or a preview off the mailbox. It replies with its error, or else calls next.
-func inspectSource(g *kbGrain, c grain.Call, s *kb.Site, inspect func(*sourcesync.Run) error, next func()) {
+func inspectSource(g *kbGrain, c grain.Call, s *kb.Connector, inspect func(*sourcesync.Run) error, next func()) {
 	w := g.ensureWork()
-	run := w.sites.newRun(s, &kb.SiteRun{})
+	run := w.sites.newRun(s, &kb.ConnectorRun{})
 	w.lookups.run(c, func(ctx context.Context) error {
 		defer run.Cancel()
 		defer context.AfterFunc(c.Context(), run.Cancel)()
@@ -94,7 +94,7 @@ func inspectSource(g *kbGrain, c grain.Call, s *kb.Site, inspect func(*sourcesyn
 }
 
 // connectorToTry returns the connector of a check or a preview: a new one, or a stored one with changes.
-func connectorToTry(g *kbGrain, in *granaryv1.Connector) (*kb.Site, error) {
+func connectorToTry(g *kbGrain, in *granaryv1.Connector) (*kb.Connector, error) {
 	if in.GetName() == "" {
 		return g.cfg.Sites.Apply(sourcesync.Blank("", in.GetType()), in, sourcesync.AllFields())
 	}
@@ -137,7 +137,7 @@ func previewConnector(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 }
 
 // previewSource lists a source in the background and compares it with the existing documents.
-func previewSource(g *kbGrain, c grain.Call, s *kb.Site, reply func(*granaryv1.PreviewConnectorResponse) *nodev1.KnowledgeBaseReply) {
+func previewSource(g *kbGrain, c grain.Call, s *kb.Connector, reply func(*granaryv1.PreviewConnectorResponse) *nodev1.KnowledgeBaseReply) {
 	var preview *granaryv1.PreviewConnectorResponse
 	inspectSource(g, c, s, func(r *sourcesync.Run) (err error) {
 		preview, err = r.Preview()
@@ -166,7 +166,7 @@ func decideDeleteConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, e
 func decideRunConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetRunConnector()
 	id := wire.ResourceID(r.GetName())
-	events, err := g.kb.Connectors.BeginRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, r.GetIncremental(), g.cfg.Now())
+	events, err := g.kb.Connectors.BeginRun(id, kb.RunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, r.GetIncremental(), g.cfg.Now())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_ConnectorRun{ConnectorRun: connectorRunProto(g, id, g.kb.Connectors.Get(id).Last())}}
 	}}, err
@@ -220,7 +220,7 @@ func listConnectorRuns(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.Knowledg
 }
 
 // connectorReply returns a connector as clients see it.
-func connectorReply(g *kbGrain, s *kb.Site) *nodev1.KnowledgeBaseReply {
+func connectorReply(g *kbGrain, s *kb.Connector) *nodev1.KnowledgeBaseReply {
 	out := sourcesync.Describe(s)
 	out.Name, out.LastRun, out.DocumentCounts = wire.ConnectorName(g.ID().ID, s.ID), connectorRunProto(g, s.ID, s.Last()), make(map[string]int64)
 	out.CreateTime, out.UpdateTime = wire.Timestamp(s.Created), wire.Timestamp(s.Updated)
@@ -231,14 +231,14 @@ func connectorReply(g *kbGrain, s *kb.Site) *nodev1.KnowledgeBaseReply {
 	if g.kb.Access.IsRestricted() { // they may name hidden folders
 		out.Settings, out.Include, out.Exclude = nil, nil, nil
 	}
-	for state, n := range g.kb.SiteCounts(s.ID) {
+	for state, n := range g.kb.ConnectorCounts(s.ID) {
 		out.DocumentCounts[state.String()] = int64(n)
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Connector{Connector: out}}
 }
 
 // connectorRunProto returns a run as clients see it, or nil if r is nil.
-func connectorRunProto(g *kbGrain, id string, r *kb.SiteRun) *granaryv1.ConnectorRun {
+func connectorRunProto(g *kbGrain, id string, r *kb.ConnectorRun) *granaryv1.ConnectorRun {
 	if r == nil {
 		return nil
 	}

@@ -62,7 +62,7 @@ func (s *siteSyncs) startAll(due []kb.Event) {
 }
 
 // start starts a sync once its beginning is committed.
-func (s *siteSyncs) start(site *kb.Site, run *kb.SiteRun) {
+func (s *siteSyncs) start(site *kb.Connector, run *kb.ConnectorRun) {
 	r := s.newRun(site, run)
 	if s.running == nil {
 		s.running = make(map[string]*sourcesync.Run)
@@ -75,7 +75,7 @@ func (s *siteSyncs) start(site *kb.Site, run *kb.SiteRun) {
 	})
 }
 
-func (s *siteSyncs) newRun(site *kb.Site, run *kb.SiteRun) *sourcesync.Run {
+func (s *siteSyncs) newRun(site *kb.Connector, run *kb.ConnectorRun) *sourcesync.Run {
 	return sourcesync.NewRun(s.tasks.context(), s.cfg.Sites, s.ID(), s.kb, site, run, s.Tell)
 }
 
@@ -103,7 +103,7 @@ func (s *siteSyncs) finish(m *sourcesync.Result) {
 	if !s.CanDecide() {
 		return
 	}
-	if events, err := s.kb.Connectors.EndRun(id, m.Run.Number, m.Gone, m.SiteResult, m.Checkpoint); err == nil {
+	if events, err := s.kb.Connectors.EndRun(id, m.Run.Number, m.Gone, m.RunResult, m.Checkpoint); err == nil {
 		s.recordInBatches(events)
 		s.cfg.Sites.CountRun(s.ID(), s.kb.Connectors.Get(id))
 	}
@@ -155,7 +155,7 @@ func (g *kbGrain) decideCreateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 	if err != nil {
 		return decision{}, err
 	}
-	return decision{events: events, reply: g.siteReply(events[0].(*kb.SiteSet).ID)}, nil
+	return decision{events: events, reply: g.siteReply(events[0].(*kb.ConnectorSet).ID)}, nil
 }
 
 func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
@@ -180,7 +180,7 @@ func (g *kbGrain) decideRunSite(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	if _, err := g.kb.Connectors.FindWebsite(id); err != nil {
 		return decision{}, err
 	}
-	events, err := g.kb.Connectors.BeginSiteRun(id, kb.SiteRunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
+	events, err := g.kb.Connectors.BeginSiteRun(id, kb.RunRequest{Force: r.GetForce(), By: m.GetHeader().GetPrincipal()}, g.cfg.Now())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_SiteRun{SiteRun: g.siteRunProto(id, g.kb.Connectors.Get(id).Last())}}
 	}}, err
@@ -238,8 +238,8 @@ func (g *kbGrain) previewSite(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	})
 }
 
-func siteOf(s *granaryv1.Site) kb.Site {
-	return kb.Site{Address: s.GetAddress(), Pages: int(s.GetMaxPages()), Every: s.GetInterval().AsDuration(), Paused: s.GetPaused()}
+func siteOf(s *granaryv1.Site) kb.Connector {
+	return kb.Connector{Address: s.GetAddress(), Pages: int(s.GetMaxPages()), Every: s.GetInterval().AsDuration(), Paused: s.GetPaused()}
 }
 
 func (g *kbGrain) siteReply(id string) func() *nodev1.KnowledgeBaseReply {
@@ -249,21 +249,21 @@ func (g *kbGrain) siteReply(id string) func() *nodev1.KnowledgeBaseReply {
 }
 
 // siteProto returns a site as clients see it.
-func (g *kbGrain) siteProto(s *kb.Site) *granaryv1.Site {
+func (g *kbGrain) siteProto(s *kb.Connector) *granaryv1.Site {
 	out := &granaryv1.Site{Name: wire.SiteName(g.ID().ID, s.ID), Address: s.Address, MaxPages: int32(s.Pages), Paused: s.Paused,
 		CreateTime: wire.Timestamp(s.Created), UpdateTime: wire.Timestamp(s.Updated), NextRunTime: wire.Timestamp(s.Next()),
 		LastRun: g.siteRunProto(s.ID, s.Last()), DocumentCounts: make(map[string]int64)}
 	if s.Every > 0 {
 		out.Interval = durationpb.New(s.Every)
 	}
-	for state, n := range g.kb.SiteCounts(s.ID) {
+	for state, n := range g.kb.ConnectorCounts(s.ID) {
 		out.DocumentCounts[state.String()] = int64(n)
 	}
 	return out
 }
 
 // siteRunProto returns a sync as clients see it, or nil if r is nil.
-func (g *kbGrain) siteRunProto(site string, r *kb.SiteRun) *granaryv1.SiteRun {
+func (g *kbGrain) siteRunProto(site string, r *kb.ConnectorRun) *granaryv1.SiteRun {
 	if r == nil {
 		return nil
 	}

@@ -151,7 +151,7 @@ func (m *mirror) listWithRetries() (string, error) {
 		}
 		clear(m.present)
 		m.unsettled, m.stale, m.warned = false, false, 0
-		m.result = kb.SiteResult{Incremental: m.result.Incremental, Notes: m.result.Notes}
+		m.result = kb.RunResult{Incremental: m.result.Incremental, Notes: m.result.Notes}
 		m.listed.Store(0)
 		m.done.Store(0)
 	}

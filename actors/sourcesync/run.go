@@ -52,13 +52,13 @@ type Result struct {
 	Run        *Run
 	Gone       []string       // IDs of the documents whose items are gone
 	Checkpoint *kb.Checkpoint // nil for a website
-	kb.SiteResult
+	kb.RunResult
 }
 
 // Run is one sync of a source. It runs off the mailbox: it lists the items, fetches those that may have
 // changed, and asks the knowledge base to add them.
 type Run struct {
-	Site    *kb.Site // immutable
+	Site    *kb.Connector // immutable
 	Number  int64
 	Attempt string // tells this start of the run from earlier ones
 	Cancel  context.CancelFunc
@@ -77,7 +77,7 @@ type Run struct {
 	listed, done atomic.Int32
 	mu           sync.Mutex
 	known        map[string]*kb.Document // by origin
-	result       kb.SiteResult
+	result       kb.RunResult
 	checkpoint   *kb.Checkpoint
 	gone         []string          // IDs of the documents whose items are gone
 	quotaErr     *kb.DocumentError // set once a quota rejects an item
@@ -87,7 +87,7 @@ type Run struct {
 
 // NewRun prepares a sync, or with an empty run a check or a preview. It reads k, so call it on the knowledge
 // base's mailbox. A run that was started ends by telling a [Result].
-func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Site, run *kb.SiteRun, tell func(any)) *Run {
+func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Connector, run *kb.ConnectorRun, tell func(any)) *Run {
 	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, Attempt: uuid.NewString(),
 		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document)}
 	c := r.connection()
@@ -117,7 +117,7 @@ func (r *Run) Start() {
 			r.result.Error = crashedError()
 		}
 		if r.ctx.Err() == nil {
-			r.tell(&Result{Run: r, Gone: r.gone, Checkpoint: r.checkpoint, SiteResult: r.result})
+			r.tell(&Result{Run: r, Gone: r.gone, Checkpoint: r.checkpoint, RunResult: r.result})
 		}
 	}()
 }

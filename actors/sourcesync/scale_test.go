@@ -110,7 +110,7 @@ func TestARunOverManyObjectsFetchesOnlyTheChangedOnes_K6(t *testing.T) {
 	source, f := &bucket{objects: max(n, 10_000)}, &folder{KB: kb.New("notes")}
 	check(f.apply(f.Create("uid", kb.Patch{})))
 	check(f.apply(f.Connectors.Create(*Blank("b", "bucket"))))
-	check(f.apply(f.Connectors.BeginRun("b", kb.SiteRunRequest{}, false, time.Now())))
+	check(f.apply(f.Connectors.BeginRun("b", kb.RunRequest{}, false, time.Now())))
 	for i := range source.objects {
 		o := object(i, 1)
 		check(f.sync(originPrefix("b")+o.ID, o.Path, o.Fingerprint, kb.SourceItem{Fingerprint: o.Fingerprint, Link: o.Link}))

@@ -47,7 +47,7 @@ func (s *Sources) DescribeTypes() (types []*granaryv1.ConnectorType) {
 }
 
 // connectionOf returns a connector's connection, which a plain website does not store.
-func connectionOf(s *kb.Site) *kb.Connection {
+func connectionOf(s *kb.Connector) *kb.Connection {
 	if s.Connection == nil {
 		return &kb.Connection{Type: kb.WebsiteType}
 	}
@@ -55,7 +55,7 @@ func connectionOf(s *kb.Site) *kb.Connection {
 }
 
 // publicSettings returns a copy of a connector's settings without its secrets.
-func publicSettings(s *kb.Site) map[string]string {
+func publicSettings(s *kb.Connector) map[string]string {
 	out := make(map[string]string)
 	maps.Copy(out, connectionOf(s).Settings)
 	if s.Address != "" {
@@ -67,26 +67,26 @@ func publicSettings(s *kb.Site) map[string]string {
 	return out
 }
 
-func allSettings(s *kb.Site) connector.Values {
+func allSettings(s *kb.Connector) connector.Values {
 	values := publicSettings(s)
 	maps.Copy(values, connectionOf(s).Secrets)
 	return values
 }
 
 // Describe returns a connector's type, settings and patterns as clients see them.
-func Describe(s *kb.Site) *granaryv1.Connector {
+func Describe(s *kb.Connector) *granaryv1.Connector {
 	c := connectionOf(s)
 	return &granaryv1.Connector{Type: c.Type, Settings: publicSettings(s), SecretKeys: slices.Sorted(maps.Keys(c.Secrets)),
 		Include: c.Include, Exclude: c.Exclude, RequestsPerMinute: int32(c.RequestsPerMinute), Paused: s.Paused}
 }
 
 // Blank returns a connector without settings, for [Sources.Apply].
-func Blank(id, typeName string) *kb.Site {
-	return &kb.Site{ID: id, Connection: &kb.Connection{Type: typeName}}
+func Blank(id, typeName string) *kb.Connector {
+	return &kb.Connector{ID: id, Connection: &kb.Connection{Type: typeName}}
 }
 
 // Apply returns a copy of a connector with the masked fields of in, and validates it without using the network.
-func (s *Sources) Apply(old *kb.Site, in *granaryv1.Connector, mask []string) (*kb.Site, error) {
+func (s *Sources) Apply(old *kb.Connector, in *granaryv1.Connector, mask []string) (*kb.Connector, error) {
 	if len(mask) == 0 {
 		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFieldMaskInvalid, "update_mask must name at least one field")
 	}
@@ -119,7 +119,7 @@ func (s *Sources) Apply(old *kb.Site, in *granaryv1.Connector, mask []string) (*
 }
 
 // applySettings merges settings into a connector, and separates its secrets from the rest.
-func (s *Sources) applySettings(to *kb.Site, changes map[string]string) error {
+func (s *Sources) applySettings(to *kb.Connector, changes map[string]string) error {
 	c := to.Connection
 	t, err := s.findType(c.Type)
 	if err != nil {

@@ -30,7 +30,7 @@ func (c *Config) Stats() Stats {
 
 // CountRun counts a connector's last run, which has just ended, and logs it if it failed. The log gets only the
 // reason, because the message may name the tenant's folders.
-func (c *Config) CountRun(id journal.Identity, s *kb.Site) {
+func (c *Config) CountRun(id journal.Identity, s *kb.Connector) {
 	run := s.Last()
 	c.counts.failedItems.Add(int64(run.Failed))
 	switch {
@@ -40,7 +40,7 @@ func (c *Config) CountRun(id journal.Identity, s *kb.Site) {
 		c.counts.partial.Add(1)
 	default:
 		c.counts.failed.Add(1)
-		succeeded := func(r *kb.SiteRun) bool { return r.Error == nil }
+		succeeded := func(r *kb.ConnectorRun) bool { return r.Error == nil }
 		if n := len(s.Runs); n >= failingAfter && !slices.ContainsFunc(s.Runs[n-failingAfter:], succeeded) {
 			c.counts.failing.Add(1)
 		}

@@ -23,12 +23,12 @@ func TestKeptDocumentsOfASourceWithoutPermissionsAreHiddenUntilTheyReturn_M4(t *
 	}
 	check(f.Create("uid", kb.Patch{}))
 	check(f.Connectors.Create(*Blank("b", "bucket")))
-	check(f.Connectors.BeginRun("b", kb.SiteRunRequest{}, false, time.Now()))
+	check(f.Connectors.BeginRun("b", kb.RunRequest{}, false, time.Now()))
 	for i := range 3 {
 		o := object(i, 2)
 		check(nil, f.sync(originPrefix("b")+o.ID, o.Path, o.Fingerprint, kb.SourceItem{Fingerprint: o.Fingerprint, Link: o.Link}))
 	}
-	check(f.Connectors.EndRun("b", 1, nil, kb.SiteResult{}, nil))
+	check(f.Connectors.EndRun("b", 1, nil, kb.RunResult{}, nil))
 	byHand, _ := kb.NewAccessRule("access", "", [][]string{{"user:ann"}}, nil)
 	documents := slices.Collect(f.Documents.All)
 	check(f.UpdateDocument(kb.UpdateRequest{ID: documents[0].ID, Paths: []string{"access"}, Access: byHand}))
@@ -36,7 +36,7 @@ func TestKeptDocumentsOfASourceWithoutPermissionsAreHiddenUntilTheyReturn_M4(t *
 	cfg := &Config{Core: &grain.Config{Asker: f}, Logger: slog.Default(), Sources: Sources{NewClient: func() *http.Client { return &http.Client{} },
 		Types: []connector.Type{{Name: "bucket", New: func(connector.Config) (connector.Connector, error) { return source, nil }}}}}
 	for _, source.objects = range []int{0, 0, 3} {
-		check(f.Connectors.BeginRun("b", kb.SiteRunRequest{}, false, time.Now()))
+		check(f.Connectors.BeginRun("b", kb.RunRequest{}, false, time.Now()))
 		site := f.Connectors.Get("b")
 		run := NewRun(t.Context(), cfg, journal.Identity{Tenant: "acme", ID: "notes"}, f.KB, site, site.Last(), nil)
 		check(nil, run.run())

@@ -45,13 +45,13 @@ func EventProto(kbID string, seq int64, at time.Time, principal, requestID strin
 		setDetails(out, "access_rule", e.Rule.ID)
 	case *kb.AccessRuleDeleted:
 		setDetails(out, "access_rule", e.ID)
-	case *kb.SiteSet:
+	case *kb.ConnectorSet:
 		setDetails(out, "site", e.ID, "address", e.Address)
-	case *kb.SiteRemoved:
+	case *kb.ConnectorRemoved:
 		setDetails(out, "site", e.ID)
-	case *kb.SiteRunBegun:
+	case *kb.ConnectorRunBegun:
 		setDetails(out, "site", e.Site, "run", strconv.FormatInt(e.Run, 10))
-	case *kb.SiteRunEnded:
+	case *kb.ConnectorRunEnded:
 		setDetails(out, "site", e.Site, "run", strconv.FormatInt(e.Run, 10), "failed", strconv.Itoa(e.Failed))
 		out.Error = DocumentErrorProto(e.Error, time.Time{})
 	default:

@@ -140,8 +140,8 @@ func TestATokensFilterReadsTheMetadataOfTheSearchableText_M4(t *testing.T) {
 
 func TestAConnectorOpensOnlyTheTextThatItsPermissionsDescribe_M4_K6(t *testing.T) {
 	f := newRuleFixture(t)
-	f.apply(f.Connectors.Create(Site{ID: "c", Connection: &Connection{Type: "webdav"}}))
-	f.apply(f.Connectors.BeginRun("c", SiteRunRequest{}, false, time.Time{}))
+	f.apply(f.Connectors.Create(Connector{ID: "c", Connection: &Connection{Type: "webdav"}}))
+	f.apply(f.Connectors.BeginRun("c", RunRequest{}, false, time.Time{}))
 	sync := func(path, text string, fetched bool, rule *AccessRule) {
 		r := ruleRequest("", rule)
 		r.NewID, r.Origin, r.Site, r.SiteRun = path, path, "c", 1

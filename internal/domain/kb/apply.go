@@ -12,7 +12,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentAdded:
 		return k.applyAdded(seq, at, e)
 	case *DocumentUpdated:
-		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Moved++ })
+		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.Moved++ })
 		return k.edit(seq, at, e.ID, func(old, d *Document) {
 			d.Name, d.Origin, d.ExpireAt, d.Date, d.Batch = e.Name, e.Origin, e.ExpireAt, e.Date, e.Batch
 			d.Metadata, d.Types = cloneOrNil(e.Metadata), cloneOrNil(e.Types)
@@ -20,7 +20,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 			k.Versions.retainPrevious(old, d, seq, at)
 		})
 	case *DocumentAccessChanged:
-		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.AccessChanged++ })
+		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.AccessChanged++ })
 		return k.edit(seq, at, e.ID, func(old, d *Document) { k.Access.applyChanged(old, d, e, seq, at) })
 	case *DocumentSynced:
 		return k.edit(seq, at, e.ID, func(_, d *Document) { d.Site, d.Item = e.Site, new(e.Item) })
@@ -53,7 +53,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentCancelled:
 		return k.change(seq, at, e.ID, e.Version, StateCancelled, endRun)
 	case *DocumentDeleteRequested:
-		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Gone++ })
+		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.Gone++ })
 		return k.change(seq, at, e.ID, 0, StateDeleting, func(d *Document) {
 			d.Erasure = &Erasure{By: e.By, At: at, Seq: seq, Expired: e.Expired, Garbage: GarbageBetween(d, nil)}
 			d.Erasure.Garbage.Blobs = append(d.Erasure.Garbage.Blobs, k.eraseFromArchive(d)...)
@@ -151,13 +151,13 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		k.Access.assign(d, e.Access)
 		d.Updated, d.UpdatedSeq = at, seq
 		k.put(nil, d)
-		k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.New++ })
+		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.New++ })
 		return nil
 	}
 	if e.Version != old.Version+1 {
 		return fmt.Errorf("version %d follows %d", e.Version, old.Version)
 	}
-	k.Connectors.changeRun(e.Site, func(r *SiteRun) { r.Changed++ })
+	k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.Changed++ })
 	return k.change(seq, at, e.ID, 0, StateQueued, func(d *Document) {
 		k.Documents.fillVersion(d, e, at)
 		if e.Refetch {

@@ -1,10 +1,9 @@
 package kb
 
 import (
-	"fmt"
+	"cmp"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -15,8 +14,37 @@ const WebsiteType = "website"
 type Connectors struct {
 	owner *identity
 	docs  *Documents
-	list  []*Site // by id; replaced on change, so that snapshots may share it
+	list  []*Connector // by id; replaced on change, so that snapshots may share it
 }
+
+// Connector is a website or another source that is synced into a knowledge base. Stored names say "site",
+// from when websites were the only type. Values are immutable once in a [KB]; Apply replaces them.
+type Connector struct {
+	ID      string          `json:"id"`
+	Address string          `json:"address"`
+	Pages   int             `json:"pages,omitempty"` // maximum number of pages; 0 means the built-in limit
+	Every   time.Duration   `json:"every,omitempty"` // interval between the starts of two runs; 0 means on demand
+	Paused  bool            `json:"paused,omitempty"`
+	Created time.Time       `json:"created"`
+	Updated time.Time       `json:"updated"`
+	Runs    []*ConnectorRun `json:"runs,omitempty"`   // oldest first; the last may be in progress
+	Checked time.Time       `json:"checked,omitzero"` // start of the last run without failed pages
+	Fetched time.Time       `json:"fetched,omitzero"` // start of the last such run that fetched every page
+
+	Connection *Connection `json:"connection,omitempty"`
+	Checkpoint Checkpoint  `json:"checkpoint,omitzero"`
+}
+
+// Bounds of connectors.
+const (
+	MaxConnectors    = 100 // per knowledge base
+	MaxConnectorRuns = 20  // retained per site
+	MaxSitePages     = 100_000
+	MinRunInterval   = time.Minute
+	MaxRunInterval   = 366 * 24 * time.Hour
+	// fullSyncInterval is how long a site's claims that pages are unchanged are trusted.
+	fullSyncInterval = 7 * 24 * time.Hour
+)
 
 // Connection is how a connector reaches its source and selects items. A plain website has none. It is immutable.
 type Connection struct {
@@ -42,39 +70,11 @@ type Checkpoint struct {
 	NotBefore   time.Time `json:"not_before,omitzero"`  // the source has asked to wait until then
 }
 
-// SourceItem is the item of a connector's source that a document mirrors. It is immutable.
-type SourceItem struct {
-	Fingerprint string `json:"fingerprint,omitempty"` // of the newest version's content; "" if unknown
-	Link        string `json:"link,omitempty"`        // where a person opens the item
-	SetsAccess  bool   `json:"sets_access,omitempty"` // the document's access rule comes from the source
-}
-
-// DocumentSynced records the item that a document mirrors. It is committed together with the changes that it covers.
-type DocumentSynced struct {
-	ID   string     `json:"id"`
-	Site string     `json:"site"`
-	Item SourceItem `json:"item"`
-}
-
-// Type implements Event.
-func (*DocumentSynced) Type() string { return "document.synced" }
-
-// Link returns where a person opens the document's original, or "".
-func (d *Document) Link() string {
-	if d.Item != nil {
-		return d.Item.Link
-	}
-	if d.Site != "" && d.Source.URL != "" && (strings.HasPrefix(d.Origin, "https://") || strings.HasPrefix(d.Origin, "http://")) {
-		return d.Origin // the page may have moved since it was fetched
-	}
-	return d.Source.URL
-}
-
 // IsWebsite reports whether the connector crawls a website.
-func (s *Site) IsWebsite() bool { return s.Connection == nil || s.Connection.Type == WebsiteType }
+func (s *Connector) IsWebsite() bool { return s.Connection == nil || s.Connection.Type == WebsiteType }
 
 // SameSource reports whether two versions of a connector read the same items in the same way.
-func (s *Site) SameSource(other *Site) bool {
+func (s *Connector) SameSource(other *Connector) bool {
 	return s.Pages == other.Pages && reflect.DeepEqual(s.Connection, other.Connection)
 }
 
@@ -87,7 +87,7 @@ func ConnectorGroupPrefix(kbID, connector string) string {
 func ConnectorGroups(kbID string) string { return "connector/" + kbID + "/" }
 
 // Find looks up a connector of any type.
-func (cs *Connectors) Find(id string) (*Site, error) {
+func (cs *Connectors) Find(id string) (*Connector, error) {
 	if err := cs.owner.Exists(); err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (cs *Connectors) Find(id string) (*Site, error) {
 }
 
 // Create decides to add a connector. The caller has validated its settings.
-func (cs *Connectors) Create(s Site) ([]Event, error) {
+func (cs *Connectors) Create(s Connector) ([]Event, error) {
 	if err := cs.owner.Exists(); err != nil {
 		return nil, err
 	}
@@ -108,8 +108,8 @@ func (cs *Connectors) Create(s Site) ([]Event, error) {
 	switch {
 	case cs.Get(s.ID) != nil:
 		return nil, Errorf(CodeAlreadyExists, ReasonConnectorExists, "connector %q already exists in knowledge base %q", s.ID, cs.owner.id).With("connector", s.ID)
-	case len(cs.list) >= MaxSites:
-		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxSites)
+	case len(cs.list) >= MaxConnectors:
+		return nil, Errorf(CodeResourceExhausted, ReasonTooMany, "a tenant can have at most %d connectors and websites in a knowledge base", MaxConnectors)
 	case s.IsWebsite():
 		return cs.CreateWebsite(s)
 	}
@@ -117,7 +117,7 @@ func (cs *Connectors) Create(s Site) ([]Event, error) {
 }
 
 // Update decides to replace a connector's settings and schedule. It returns no events if nothing changes.
-func (cs *Connectors) Update(s Site) ([]Event, error) {
+func (cs *Connectors) Update(s Connector) ([]Event, error) {
 	old, err := cs.Find(s.ID)
 	if err != nil {
 		return nil, err
@@ -134,158 +134,132 @@ func (cs *Connectors) Update(s Site) ([]Event, error) {
 	return []Event{s.set()}, nil
 }
 
-func (s *Site) checkConnector() error {
+func (s *Connector) checkConnector() error {
 	switch {
 	case !ValidSlug(s.ID):
 		return InvalidField("connector_id", "must be 1 to 63 lower-case letters, digits and hyphens")
-	case s.Every != 0 && (s.Every < MinSiteInterval || s.Every > MaxSiteInterval):
+	case s.Every != 0 && (s.Every < MinRunInterval || s.Every > MaxRunInterval):
 		return InvalidField("connector.interval", "must be between 1 minute and 1 year")
 	}
 	return nil
 }
 
-// BeginRun is [Connectors.BeginSiteRun] for a run that a caller requests.
-func (cs *Connectors) BeginRun(id string, r SiteRunRequest, incremental bool, now time.Time) ([]Event, error) {
+// All returns the connectors in order of their ids.
+func (cs *Connectors) All() []*Connector { return cs.list }
+
+// Get returns a connector, or nil.
+func (cs *Connectors) Get(id string) *Connector {
+	for _, s := range cs.list {
+		if s.ID == id {
+			return s
+		}
+	}
+	return nil
+}
+
+func (s Connector) set() *ConnectorSet {
+	return &ConnectorSet{ID: s.ID, Address: s.Address, Pages: s.Pages, Every: s.Every, Paused: s.Paused, Connection: s.Connection}
+}
+
+// Delete decides to remove a connector and, optionally, its documents.
+func (cs *Connectors) Delete(id string, documents bool) ([]Event, error) {
 	if _, err := cs.Find(id); err != nil {
 		return nil, err
 	}
-	events, err := cs.BeginSiteRun(id, r, now)
-	for _, e := range events {
-		e.(*SiteRunBegun).All = !incremental
-	}
-	return events, err
-}
-
-// EndRun is [Connectors.EndSiteRun] with a checkpoint, which the last event carries, so that it is never stored
-// before the deletions. If they are withheld, the documents are hidden, and the next run lists everything and finds
-// them again.
-func (cs *Connectors) EndRun(id string, run int64, gone []string, r SiteResult, next *Checkpoint) ([]Event, error) {
-	events, err := cs.EndSiteRun(id, run, gone, r)
-	if err != nil || next == nil {
-		return events, err
-	}
-	ended := events[len(events)-1].(*SiteRunEnded)
-	if ended.Checkpoint = next; ended.Error != nil && ended.Error.Reason == ReasonMassDeletion {
-		ended.Checkpoint = &Checkpoint{Permissions: next.Permissions}
-		events = append(cs.hideWithheld(id, gone), events...)
-	}
-	return events, nil
-}
-
-// withheldRule hides a document whose item has left the source. It admits nobody, and its deny list tells it from
-// the rules of sources and people.
-func withheldRule() *AccessRule {
-	rule := &AccessRule{Allow: [][]string{nil}, Deny: []string{Everyone}}
-	rule.ID = rule.derivedID()
-	return rule
-}
-
-// IsWithheld reports whether the document is hidden because the guard against mass deletions has kept it.
-func (d *Document) IsWithheld() bool {
-	rule := d.access
-	return rule != nil && len(rule.Deny) == 1 && rule.Deny[0] == Everyone && rule.ID == withheldRule().ID
-}
-
-// hideWithheld decides to hide documents whose deletion is withheld, because an item that has left the source may have
-// been taken from its readers. A rule that was set by hand stays, since nothing could restore it.
-func (cs *Connectors) hideWithheld(site string, ids []string) (events []Event) {
-	rule, gone := withheldRule(), slices.Sorted(slices.Values(ids))
-	for d := range cs.documentsOf(site) {
-		if _, isGone := slices.BinarySearch(gone, d.ID); !isGone || d.Rule == rule.ID || d.Source.File != "" {
-			continue
-		}
-		if d.Rule == "" || d.Item != nil && d.Item.SetsAccess {
-			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: rule, Site: site})
+	var events []Event
+	if documents {
+		for d := range cs.documentsOf(id) {
+			events = append(events, &DocumentDeleteRequested{ID: d.ID})
 		}
 	}
-	return events
+	return append(events, &ConnectorRemoved{ID: id}), nil
 }
 
-// massLossError is the error of a run that was stopped from deleting most documents.
-func (s *Site) massLossError(lost, all int) *DocumentError {
-	if s.IsWebsite() {
-		return MassLossError("delete", lost, all)
-	}
-	return &DocumentError{Reason: ReasonMassDeletion, Stage: "list", Message: fmt.Sprintf(
-		"the run would delete %d of the connector's %d documents, so they were kept and hidden; check the source, and run with --force to confirm", lost, all)}
-}
-
-// SyncItem decides the changes that make a document mirror an item: its access rule, name, content and link.
-// r.Origin identifies the document. Without a source the content stays, and so does its fingerprint.
-func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
-	if err := k.Connectors.checkRun(r.Site, r.SiteRun); err != nil {
-		return Addition{}, err
-	}
-	d := k.Documents.fromOrigin(r.Origin)
-	item.SetsAccess = r.Access != nil
-	switch {
-	case r.Source.Blob != "":
-		a, err = k.addItem(d, r)
-	case d == nil:
-		err = NoDocument(k.id, r.Origin)
-	default:
-		var stored SourceItem
-		if d.Item != nil {
-			stored = *d.Item
-		}
-		stale := item.Fingerprint == "" || item.Fingerprint != stored.Fingerprint
-		item.Fingerprint, item.SetsAccess = stored.Fingerprint, item.SetsAccess || stale && stored.SetsAccess
-		a, err = k.describeItem(d, r, stale)
-	}
-	if err != nil {
-		return Addition{}, err
-	}
-	if d == nil || !a.Exists || d.Site != r.Site || d.Item == nil || *d.Item != item {
-		a.Events = append(a.Events, &DocumentSynced{ID: a.ID, Site: r.Site, Item: item})
-	}
-	return a, nil
-}
-
-// addItem decides an item's content together with its access rule. d is its document, or nil.
-func (k *KB) addItem(d *Document, r AddRequest) (Addition, error) {
-	a, err := k.Add(r)
-	if err != nil || d == nil {
-		return a, err
-	}
-	if !slices.ContainsFunc(a.Events, func(e Event) bool { _, ok := e.(*DocumentAccessChanged); return ok }) &&
-		r.Access == nil && d.Rule != "" && d.Item != nil && d.Item.SetsAccess {
-		a.Events = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID}))
-	}
-	for _, e := range a.Events {
-		if e, ok := e.(*DocumentAccessChanged); ok {
-			e.Site = r.Site
+// documentsOf visits the documents that a connector added.
+func (cs *Connectors) documentsOf(site string) func(func(*Document) bool) {
+	return func(yield func(*Document) bool) {
+		for d := range cs.docs.All {
+			if d.Site == site && d.State != StateDeleting && !yield(d) {
+				return
+			}
 		}
 	}
-	return a, nil
 }
 
-// describeItem decides a document's name and access rule. A rule that was set by hand stays unless the source has one.
-// If the stored content is stale, the source's permissions describe other text, so they may only narrow the rule.
-func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, error) {
-	rule := r.Access
-	switch {
-	case rule == nil && d.hasRuleByHand():
-		rule = d.access
-	case stale && (rule != nil || d.Item != nil && d.Item.SetsAccess):
-		rule = k.Access.Policy().intersect(d.access, rule)
-	}
-	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: rule}
-	if rule.id() != d.Rule {
-		update.Paths = append(update.Paths, "access")
-	}
-	events, err := k.UpdateDocument(update)
-	for _, e := range events {
-		switch e := e.(type) {
-		case *DocumentUpdated:
-			e.Site = r.Site
-		case *DocumentAccessChanged:
-			e.Site = r.Site
+// ConnectorCounts counts a connector's documents by state.
+func (k *KB) ConnectorCounts(site string) map[DocumentState]int {
+	counts := make(map[DocumentState]int)
+	for d := range k.Connectors.documentsOf(site) {
+		if !k.Access.Hides(d) {
+			counts[d.State]++
 		}
 	}
-	return Addition{ID: d.ID, Exists: true, Events: events}, err
+	return counts
 }
 
-// hasRuleByHand reports whether a connector's document has an access rule that does not come from the connector.
-func (d *Document) hasRuleByHand() bool {
-	return d.Rule != "" && !d.IsWithheld() && (d.Item == nil || !d.Item.SetsAccess)
+// apply folds an event about a connector.
+func (cs *Connectors) apply(at time.Time, e Event) {
+	switch e := e.(type) {
+	case *ConnectorSet:
+		s := Connector{ID: e.ID, Created: at}
+		if old := cs.Get(e.ID); old != nil {
+			s = *old
+		}
+		if !reflect.DeepEqual(s.Connection, e.Connection) { // the cursor may not cover what the new settings select
+			s.Checkpoint = Checkpoint{Permissions: s.Checkpoint.Permissions}
+		}
+		s.Address, s.Pages, s.Every, s.Paused, s.Connection, s.Updated = e.Address, e.Pages, e.Every, e.Paused, e.Connection, at
+		cs.put(&s)
+	case *ConnectorRemoved:
+		cs.list = slices.DeleteFunc(slices.Clone(cs.list), func(s *Connector) bool { return s.ID == e.ID })
+	case *ConnectorRunBegun:
+		cs.change(e.Site, func(s *Connector) {
+			s.Runs = append(slices.Clone(s.Runs[max(0, len(s.Runs)-MaxConnectorRuns+1):]), &ConnectorRun{Number: e.Run, Begun: at, All: e.All, RunRequest: e.RunRequest})
+		})
+	case *ConnectorRunEnded:
+		cs.changeRun(e.Site, func(r *ConnectorRun) { r.Ended, r.RunResult = at, e.RunResult })
+		cs.change(e.Site, func(s *Connector) {
+			if e.Checkpoint != nil {
+				s.Checkpoint = *e.Checkpoint
+			}
+			if run := s.Last(); e.Error == nil && e.Failed == 0 {
+				s.Checked = run.Begun
+				if run.All {
+					s.Fetched = run.Begun
+				}
+			}
+		})
+	}
+}
+
+func (cs *Connectors) put(s *Connector) {
+	at, found := slices.BinarySearchFunc(cs.list, s.ID, func(s *Connector, id string) int { return cmp.Compare(s.ID, id) })
+	cs.list = slices.Clone(cs.list)
+	if found {
+		cs.list[at] = s
+		return
+	}
+	cs.list = slices.Insert(cs.list, at, s)
+}
+
+// change replaces a connector by a changed copy, if it is there.
+func (cs *Connectors) change(id string, edit func(*Connector)) {
+	if old := cs.Get(id); old != nil {
+		s := *old
+		edit(&s)
+		cs.put(&s)
+	}
+}
+
+// changeRun replaces the newest run of a connector by a changed copy.
+func (cs *Connectors) changeRun(site string, edit func(*ConnectorRun)) {
+	cs.change(site, func(s *Connector) {
+		if len(s.Runs) == 0 {
+			return
+		}
+		s.Runs = slices.Clone(s.Runs)
+		run := *s.Last()
+		edit(&run)
+		s.Runs[len(s.Runs)-1] = &run
+	})
 }

@@ -248,7 +248,7 @@ func Events() []Event {
 		&FeedbackGiven{},
 		&GenerationBegun{}, &DocumentBuilt{}, &GenerationPaused{}, &GenerationResumed{}, &GenerationPromoted{},
 		&GenerationRolledBack{}, &GenerationEnded{}, &VectorsCollected{},
-		&SiteSet{}, &SiteRemoved{}, &SiteRunBegun{}, &SiteRunEnded{},
+		&ConnectorSet{}, &ConnectorRemoved{}, &ConnectorRunBegun{}, &ConnectorRunEnded{},
 		&TestQuestionsChanged{}, &TestRunRecorded{},
 		&StraysCollected{},
 		&VersionsExpired{},

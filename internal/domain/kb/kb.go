@@ -189,7 +189,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
-	case *SiteSet, *SiteRemoved, *SiteRunBegun, *SiteRunEnded:
+	case *ConnectorSet, *ConnectorRemoved, *ConnectorRunBegun, *ConnectorRunEnded:
 		k.Connectors.apply(at, e)
 	case *GenerationBegun, *GenerationPaused, *GenerationResumed, *GenerationPromoted, *GenerationRolledBack, *GenerationEnded,
 		*StraysCollected, *VectorsCollected:

@@ -33,7 +33,7 @@ type image struct {
 	Changed       time.Time       `json:"changed,omitzero"`
 	Origins       bool            `json:"origins,omitempty"` // documents include their origin; false in the first release
 	Guards        bool            `json:"guards,omitempty"`  // documents include their [Guards]; false before the fourth release
-	Sites         []*Site         `json:"sites,omitempty"`
+	Sites         []*Connector    `json:"sites,omitempty"`
 	Filling       InitialLoad     `json:"filling,omitzero"`
 
 	Labels   map[string]string `json:"labels,omitempty"`

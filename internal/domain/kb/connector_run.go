@@ -6,30 +6,30 @@ import (
 	"time"
 )
 
-// SiteRun is one sync of a site.
-type SiteRun struct {
+// ConnectorRun is one sync of a connector.
+type ConnectorRun struct {
 	Number int64     `json:"number"`
 	Begun  time.Time `json:"begun"`
 	Ended  time.Time `json:"ended,omitzero"`
 	All    bool      `json:"all,omitempty"` // also fetches pages that the site reports as unchanged
-	SiteRunRequest
+	RunRequest
 	New           int `json:"new,omitempty"`
 	Changed       int `json:"changed,omitempty"`
 	Moved         int `json:"moved,omitempty"`
 	Gone          int `json:"gone,omitempty"`
 	AccessChanged int `json:"access_changed,omitempty"`
-	SiteResult
+	RunResult
 }
 
-// SiteRunRequest holds the options of a run.
-type SiteRunRequest struct {
+// RunRequest holds the options of a run.
+type RunRequest struct {
 	Force bool   `json:"force,omitempty"` // delete documents even if that is a mass loss; see [IsMassLoss]
 	By    string `json:"by,omitempty"`    // who requested it; "" for a scheduled run
 }
 
-// SiteResult is the final report of a run. The added, changed and deleted counts come from
+// RunResult is the final report of a run. The added, changed and deleted counts come from
 // document events instead, so they survive an interrupted run.
-type SiteResult struct {
+type RunResult struct {
 	Unchanged int            `json:"unchanged,omitempty"`
 	Failed    int            `json:"failed,omitempty"`
 	Forbidden int            `json:"forbidden,omitempty"` // by robots.txt
@@ -65,7 +65,7 @@ func MassLossError(action string, lost, all int) *DocumentError {
 }
 
 // Last is the newest run, nil when there was none.
-func (s *Site) Last() *SiteRun {
+func (s *Connector) Last() *ConnectorRun {
 	if len(s.Runs) == 0 {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (s *Site) Last() *SiteRun {
 }
 
 // Running is the run in progress, nil when there is none.
-func (s *Site) Running() *SiteRun {
+func (s *Connector) Running() *ConnectorRun {
 	if r := s.Last(); r != nil && r.Ended.IsZero() {
 		return r
 	}
@@ -81,7 +81,7 @@ func (s *Site) Running() *SiteRun {
 }
 
 // Next returns the start of the next scheduled run. It is zero if none is scheduled or one is in progress.
-func (s *Site) Next() time.Time {
+func (s *Connector) Next() time.Time {
 	switch last := s.Last(); {
 	case s.Every == 0 || s.Paused || s.Running() != nil:
 		return time.Time{}
@@ -106,12 +106,12 @@ func (cs *Connectors) NextRun() (next time.Time) {
 
 // Running reports whether a run of any site is in progress.
 func (cs *Connectors) Running() bool {
-	return slices.ContainsFunc(cs.list, func(s *Site) bool { return s.Running() != nil })
+	return slices.ContainsFunc(cs.list, func(s *Connector) bool { return s.Running() != nil })
 }
 
 // BeginSiteRun decides to start a run, unless an equivalent one is in progress. A manual run
 // fetches every page; a scheduled run does so periodically.
-func (cs *Connectors) BeginSiteRun(id string, r SiteRunRequest, now time.Time) ([]Event, error) {
+func (cs *Connectors) BeginSiteRun(id string, r RunRequest, now time.Time) ([]Event, error) {
 	s, err := cs.Find(id)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (cs *Connectors) BeginSiteRun(id string, r SiteRunRequest, now time.Time) (
 		return nil, nil
 	}
 	all := r.By != "" || s.IsWebsite() && now.Sub(s.Fetched) >= fullSyncInterval
-	e := &SiteRunBegun{Site: id, Run: 1, All: all, SiteRunRequest: r}
+	e := &ConnectorRunBegun{Site: id, Run: 1, All: all, RunRequest: r}
 	if last := s.Last(); last != nil {
 		e.Run = last.Number + 1
 	}
@@ -140,7 +140,7 @@ func (cs *Connectors) DueRuns(now time.Time) (events []Event) {
 		if at := s.Next(); at.IsZero() || at.After(now) {
 			continue
 		}
-		if begun, err := cs.BeginSiteRun(s.ID, SiteRunRequest{}, now); err == nil {
+		if begun, err := cs.BeginSiteRun(s.ID, RunRequest{}, now); err == nil {
 			events = append(events, begun...)
 		}
 	}
@@ -151,7 +151,7 @@ func (cs *Connectors) DueRuns(now time.Time) (events []Event) {
 // is a mass loss of those from before the run. r.Unchanged is passed as the number of
 // up-to-date pages; those that the run added or changed, even before an interruption, are
 // subtracted.
-func (cs *Connectors) EndSiteRun(id string, run int64, gone []string, r SiteResult) ([]Event, error) {
+func (cs *Connectors) EndSiteRun(id string, run int64, gone []string, r RunResult) ([]Event, error) {
 	s := cs.Get(id)
 	if cs.owner.phase != PhaseActive || s == nil || s.Running() == nil || s.Running().Number != run {
 		return nil, ErrStale
@@ -172,7 +172,7 @@ func (cs *Connectors) EndSiteRun(id string, run int64, gone []string, r SiteResu
 		events, r.Error = nil, s.massLossError(lost, lost+stay)
 	}
 	r.Unchanged = max(0, r.Unchanged-s.Running().New-s.Running().Changed)
-	return append(events, &SiteRunEnded{Site: id, Run: run, SiteResult: r}), nil
+	return append(events, &ConnectorRunEnded{Site: id, Run: run, RunResult: r}), nil
 }
 
 // MoveSitePage decides to move a site's document to a new URL, which must be unused. An empty name
@@ -198,4 +198,41 @@ func (cs *Connectors) checkRun(site string, run int64) error {
 		return Errorf(CodeAborted, ReasonSiteNotFound, "run %d of site %q has ended", run, site).With("site", site)
 	}
 	return nil
+}
+
+// BeginRun is [Connectors.BeginSiteRun] for a run that a caller requests.
+func (cs *Connectors) BeginRun(id string, r RunRequest, incremental bool, now time.Time) ([]Event, error) {
+	if _, err := cs.Find(id); err != nil {
+		return nil, err
+	}
+	events, err := cs.BeginSiteRun(id, r, now)
+	for _, e := range events {
+		e.(*ConnectorRunBegun).All = !incremental
+	}
+	return events, err
+}
+
+// EndRun is [Connectors.EndSiteRun] with a checkpoint, which the last event carries, so that it is never stored
+// before the deletions. If they are withheld, the documents are hidden, and the next run lists everything and finds
+// them again.
+func (cs *Connectors) EndRun(id string, run int64, gone []string, r RunResult, next *Checkpoint) ([]Event, error) {
+	events, err := cs.EndSiteRun(id, run, gone, r)
+	if err != nil || next == nil {
+		return events, err
+	}
+	ended := events[len(events)-1].(*ConnectorRunEnded)
+	if ended.Checkpoint = next; ended.Error != nil && ended.Error.Reason == ReasonMassDeletion {
+		ended.Checkpoint = &Checkpoint{Permissions: next.Permissions}
+		events = append(cs.hideWithheld(id, gone), events...)
+	}
+	return events, nil
+}
+
+// massLossError is the error of a run that was stopped from deleting most documents.
+func (s *Connector) massLossError(lost, all int) *DocumentError {
+	if s.IsWebsite() {
+		return MassLossError("delete", lost, all)
+	}
+	return &DocumentError{Reason: ReasonMassDeletion, Stage: "list", Message: fmt.Sprintf(
+		"the run would delete %d of the connector's %d documents, so they were kept and hidden; check the source, and run with --force to confirm", lost, all)}
 }
