@@ -111,3 +111,19 @@ func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) 
 		t.Error("the same file brings the member back")
 	}
 }
+
+func TestARestoreErasesLaterMembersOnlyIfAsked_M4(t *testing.T) {
+	f := newRuleFixture(t)
+	f.keepVersions()
+	f.put("export", "zip1", nil, nil)
+	f.expandFiles("a", "1")
+	revision := f.Revision()
+	f.put("export", "zip2", nil, nil)
+	f.expandFiles("a", "2", "later", "3")
+	for deleteNewer, want := range map[bool]RestoreOutcome{false: RestoreNewer, true: RestoreDone} {
+		_, restored, err := f.RestoreTo(revision, []string{"a", "export"}, deleteNewer)
+		if err != nil || len(restored) != 2 || restored[0].Outcome != RestoreDone || restored[1].Outcome != want {
+			t.Errorf("deleteNewer %t: %+v, %v", deleteNewer, restored, err)
+		}
+	}
+}

@@ -38,11 +38,15 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 	if err != nil {
 		return nil, nil, err
 	}
+	// Expanding an archive's earlier content would erase the members that were added since.
+	grown := k.Access.archivesWith(func(member *Document) bool { return member.CreatedSeq > revision && !deleteNewer })
 	for _, d := range docs {
 		switch was, input := d.asOf(revision); {
 		case d.State == StateDeleting:
 		case was != nil:
-			if more, r := k.restore(d, was, input); len(more) > 0 || r.Outcome == RestoreNotKept {
+			if more, r := k.restore(d, was, input); grown[d.ID] && r.Version > d.Version {
+				restored = append(restored, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreNewer})
+			} else if len(more) > 0 || r.Outcome == RestoreNotKept {
 				events, restored = append(events, more...), append(restored, r)
 			}
 		case d.CreatedSeq > revision && deleteNewer:
