@@ -38,7 +38,7 @@ type export struct {
 	held   []string          // pinned blobs that have become garbage
 	timer  *time.Timer
 
-	closed   map[string]bool // archives with members that the caller may not see
+	closed   map[string]bool // archives that could reveal text of their members
 	closedAt int64           // revision of the policy that closed is from
 }
 
@@ -70,7 +70,7 @@ func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, l
 	x := e.open[id]
 	x.timer.Reset(exportTimeout)
 	if revision := e.kb.Access.Policy().Revision; x.closedAt != revision {
-		x.closed, x.closedAt = e.kb.Access.ClosedArchives(), revision
+		x.closed, x.closedAt = e.kb.Access.UnexportableArchives(), revision
 	}
 	from, _ := slices.BinarySearchFunc(x.docs, after+1, func(d *kb.Document, seq int64) int { return cmp.Compare(d.CreatedSeq, seq) })
 	for bytes := 0; from < len(x.docs) && len(docs) < size && bytes <= maxRulePageBytes; from++ {

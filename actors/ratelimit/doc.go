@@ -3,7 +3,7 @@
 //
 // # Authority
 //
-// The tenant's grain owns the limits (kb.Rate) and leases tokens to nodes in blocks. This package
+// The tenant's grain owns the limits (tenant.Rate) and leases tokens to nodes in blocks. This package
 // spends them, so a check costs a few atomic operations and no network hop. The limit is still
 // exact: a token is granted once, from a durable reservation, and spent once.
 //

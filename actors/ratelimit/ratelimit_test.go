@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const acme = "acme"
 
-// owner is the tenant's side: the rules of kb.Rate, with commits that take time, and an
+// owner is the tenant's side: the rules of tenant.Rate, with commits that take time, and an
 // owner that crashes, moves and cannot be reached.
 type owner struct {
 	mu          sync.Mutex

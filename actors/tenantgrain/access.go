@@ -202,7 +202,7 @@ func (g *tenantGrain) listRoles(_ *nodev1.Header, op *nodev1.TenantCall_ListRole
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Roles{Roles: out}}
 }
 
-// bindingKey returns the sort key of a binding, in the order that [kb.Tenant] uses.
+// bindingKey returns the sort key of a binding, in the order that [tenant.Tenant] uses.
 func bindingKey(b tenant.Binding) string {
 	return b.Subject + "\x00" + b.Grant.Workspace + "\x00" + b.Grant.KnowledgeBase
 }

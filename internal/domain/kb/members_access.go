@@ -1,6 +1,9 @@
 package kb
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // An archive's bytes contain the text of all its members. These rules keep an archive from being a way around
 // the access rules and the erasure of its members.
@@ -52,8 +55,27 @@ func (ac *Access) ClosedArchives() map[string]bool {
 	}
 	filter := ac.viewer.reader.Filter
 	return ac.archivesWith(func(d *Document) bool {
-		return ac.Hides(d) || filter != nil && !filter(d) || slices.ContainsFunc(d.guards().Rules, func(g Guard) bool { return ac.hidesRule(g.rule) })
+		return ac.Hides(d) || filter != nil && !filter(d) || slices.ContainsFunc(ac.earlierOwnRules(d), ac.hidesRule)
 	})
+}
+
+// UnexportableArchives returns the ids of the archives that an export omits: the closed ones, and those that may
+// contain text which only a member's earlier rule protects, because earlier rules are not exported.
+func (ac *Access) UnexportableArchives() map[string]bool {
+	ids := ac.archivesWith(func(d *Document) bool { return len(ac.earlierOwnRules(d)) > 0 })
+	maps.Copy(ids, ac.ClosedArchives())
+	return ids
+}
+
+// earlierOwnRules returns the earlier rules of a member that its archive never had.
+func (ac *Access) earlierOwnRules(member *Document) (rules []*AccessRule) {
+	for _, g := range member.guards().Rules {
+		archive := ac.docs.get(member.Archive())
+		if g.rule != nil && archive != nil && g.Rule != archive.Rule && !slices.ContainsFunc(archive.guards().Rules, func(a Guard) bool { return a.Rule == g.Rule }) {
+			rules = append(rules, g.rule)
+		}
+	}
+	return rules
 }
 
 // archivesWith returns the ids of the archives that have a matching member.

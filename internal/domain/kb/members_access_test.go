@@ -39,6 +39,11 @@ func TestAnArchiveWidensOnlyConfirmedMembersWithoutARuleOfTheirOwn_M4(t *testing
 		t.Errorf("before the expansion, the old text has the metadata %q", team)
 	}
 	f.expandFiles("same", "1", "changed", "5", "own", "6", "moved", "4")
+	f.Access.As(new(NewReader([]string{"user:bob"})), func() {
+		if f.Access.UnexportableArchives()["export"] {
+			t.Error("the new content is closed to a reader of all its members")
+		}
+	})
 	f.wantReaders("same", 1, "ada", "bob")
 	f.wantReaders("changed", 1, "ada")
 	f.wantReaders("changed", 2, "ada", "bob")
@@ -77,6 +82,9 @@ func TestAnArchiveDoesNotReachAHiddenMember_M4(t *testing.T) {
 			t.Error("the archive gives away the original of a redacted member")
 		}
 	})
+	if !f.Access.UnexportableArchives()["export"] {
+		t.Error("an export has the original without the rule that protects it")
+	}
 }
 
 func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) {
