@@ -20,7 +20,7 @@ func TestQueryExpansionScoresAsInOneKnowledgeBase_L5(t *testing.T) {
 		f.add("all", fmt.Sprint("d", i), d.text)
 		f.add(fmt.Sprint("part", i%2), fmt.Sprint("d", i), d.text)
 	}
-	for _, query := range []string{"sla", "ssds", "apis", "16 GB", "2022", "pto", "Frist", "Urlaubsantrag", "किताब", "approvl"} {
+	for _, query := range []string{"sla", "ssds", "apis", "16 GB", "2022", "pto", "Frist", "Urlaubsantrag", "किताब", "approvl", "appruval"} {
 		search := func(ids ...string) *v1.SearchResponse {
 			req := request(query, ids...)
 			req.Retrieval = &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), Synonyms: new("pto, paid time off")}
@@ -66,5 +66,18 @@ func TestAMissingPhraseIsReportedOnce_L5(t *testing.T) {
 	req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
 	if got := twoBases(t).search(req).GetMessage(); strings.Count(got, "quoted phrase") != 1 {
 		t.Errorf("the message is %q", got)
+	}
+}
+
+func TestATypoInOneKnowledgeBaseDoesNotHideTheRightSpellingInAnother_K3_L5(t *testing.T) {
+	f := newFixture(t)
+	f.add("tickets", "typo", "send the invoise")
+	for i := range 5 {
+		f.add("handbook", fmt.Sprint("d", i), "pay the invoice")
+	}
+	req := request("invoise", "handbook", "tickets")
+	req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
+	if got := f.search(req); len(got.GetHits()) != 6 || !strings.HasPrefix(names(got), "typo") || got.GetCorrectedQuery() != "invoice" {
+		t.Errorf("found %s by %q", names(got), got.GetCorrectedQuery())
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -26,9 +27,7 @@ func (r *run) respond(ctx context.Context) *granaryv1.SearchResponse {
 		out.Hits = append(out.Hits, h.Hit)
 	}
 	out.Doubtful = out.GetDoubtful() && len(hits) > 0
-	if len(r.corrections) > 0 {
-		out.Corrections, out.CorrectedQuery = r.corrections, r.request.GetQuery()
-	}
+	retrieval.ReportCorrections(out, r.typed, r.corrections)
 	if r.request.GetExplain() {
 		out.Explain = r.mergePlans()
 	}

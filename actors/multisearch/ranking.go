@@ -103,7 +103,7 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 	for i := range texts {
 		texts[i] = cmp.Or(strings.TrimSpace(strings.Join(append(slices.Clone(hits[i].GetHeadings()), hits[i].GetText()), "\n")), "-")
 	}
-	scores, err := r.Reranker.Scores(ctx, r.request.GetQuery(), texts)
+	scores, err := r.Reranker.Scores(ctx, r.corrections.ForModels(r.typed), texts)
 	if r.recordStep("rerank", start, fmt.Sprintf("%d chunks", len(texts))); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 	}
 	promoteSoleMatch(hits)
 	for _, m := range r.active() {
-		m.applyDates(r.request.GetQuery())
+		m.applyDates(r.corrections.ForModels(r.typed))
 		m.diversify()
 	}
 	sortByRank(hits)

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -46,13 +47,14 @@ type run struct {
 	*Coordinator
 	ask     Ask
 	request *granaryv1.SearchRequest // what each member is asked; the stages complete it
+	typed   string                   // the query before corrections
 	members []*member
 	page    *nodev1.SearchPageToken // nil: not paged
 
 	size        int // hits wanted; 0: as the settings say
 	applied     *granaryv1.EffectiveConfig
 	reranks     bool // after merging
-	corrections []*granaryv1.Correction
+	corrections search.Corrections
 	embeddings  []*nodev1.QueryEmbedding
 	steps       []*granaryv1.ExplainStep
 }
@@ -60,7 +62,7 @@ type run struct {
 // Search answers a request that sets knowledge_bases, page_size or page_token. The names of its knowledge bases
 // must be complete and distinct.
 func (c *Coordinator) Search(ctx context.Context, req *granaryv1.SearchRequest, ask Ask) (*granaryv1.SearchResponse, error) {
-	r := &run{Coordinator: c, ask: ask, request: proto.CloneOf(req), members: membersOf(req)}
+	r := &run{Coordinator: c, ask: ask, request: proto.CloneOf(req), typed: req.GetQuery(), members: membersOf(req)}
 	r.request.KnowledgeBases, r.request.PageSize, r.request.PageToken = nil, 0, ""
 	if r.request.Retrieval == nil {
 		r.request.Retrieval = &granaryv1.RetrievalConfig{}

@@ -71,26 +71,22 @@ func (r *run) agreeOnSettings() {
 	shared.Mode, shared.TopN, shared.Rerank = first.Mode, new(int32(min(depth, maxHits))), new(false)
 }
 
-// correctTypos corrects the words that no member knows, and reports whether there were any.
+// correctTypos decides on corrections from the spellings of all members, and reports whether there are any.
 func (r *run) correctTypos() bool {
-	members, replacements := r.active(), make(map[string]string)
-	for word := range members[0].survey().GetUnknownWords() {
-		var proposals []string
-		for _, m := range members {
-			if proposal, unknown := m.survey().GetUnknownWords()[word]; unknown {
-				proposals = append(proposals, proposal)
+	var spellings []search.Spellings
+	for _, m := range r.active() {
+		s := m.survey()
+		spellings = append(spellings, search.Spellings{Unknown: s.GetUnknownWords(), Rare: s.GetRareWords(), Documents: s.GetSpellingDocuments()})
+	}
+	r.corrections = search.Correct(r.typed, spellings...)
+	r.request.Query, r.request.Retrieval.TypoTolerance = r.corrections.FixSlips(r.typed), new(false)
+	for _, m := range r.active() {
+		for _, c := range r.corrections {
+			if c.Kind != search.CorrectionOfSlip {
+				m.part.Corrections = append(m.part.Corrections, &nodev1.AddedCorrection{Original: c.Original, Corrected: c.Corrected, Rare: c.Kind == search.CorrectionOfRare})
 			}
 		}
-		if len(proposals) == len(members) {
-			replacements[word] = search.BestCorrection(word, proposals)
-		}
 	}
-	r.request.Retrieval.TypoTolerance = new(false)
-	corrected := search.Replace(r.request.GetQuery(), replacements)
-	for _, c := range corrected.Corrections {
-		r.corrections = append(r.corrections, &granaryv1.Correction{Original: c.Original, Corrected: c.Corrected})
-	}
-	r.request.Query = cmp.Or(corrected.Text, r.request.GetQuery())
 	return len(r.corrections) > 0
 }
 

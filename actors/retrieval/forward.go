@@ -122,9 +122,9 @@ func (q *Query) Models() (names []string) {
 }
 
 // received returns the vectors of a model that came with the request, or nil. They are of no use if a typo
-// in the query was corrected.
+// in the query was corrected, unless a coordinator had them made after that.
 func (q *Query) received(model string) []pipeline.QueryVector {
-	if q.text() != q.request.GetQuery() {
+	if q.part.GetCorpus() == nil && q.text() != q.request.GetQuery() {
 		return nil
 	}
 	for _, e := range q.embeddings {

@@ -161,6 +161,6 @@ const staleReadTimeout = time.Second
 
 // highlightHits loads the hits of a result and highlights the query's terms in them.
 func (q *Query) highlightHits(ctx context.Context, res search.Result) (hits []*granaryv1.Hit, replacedAny bool, err error) {
-	q.highlighter = res.Highlighter(q.text())
+	q.highlighter = res.Highlighter(q.corrections.ForHighlights(q.request.GetQuery()))
 	return q.loadHits(ctx, res.Hits)
 }

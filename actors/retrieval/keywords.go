@@ -10,34 +10,46 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// correctTypos corrects the query before it is embedded, because a typo misleads an embedding model
-// as much as it does keyword search.
-func (q *Query) correctTypos(ctx context.Context) (err error) {
-	if q.corrected = (search.Corrected{}); !q.config.TypoTolerance {
-		return nil
+// checkSpelling looks for typos in the query as it was typed, unless typo tolerance is off. It takes over
+// the corrections of a coordinator, which turns it off.
+func (q *Query) checkSpelling(ctx context.Context) (spellings search.Spellings, err error) {
+	q.corrections, q.selection, q.language = nil, nil, q.request.GetLanguage()
+	for _, c := range q.part.GetCorrections() {
+		kind := search.CorrectionOfUnknown
+		if c.GetRare() {
+			kind = search.CorrectionOfRare
+		}
+		q.corrections = append(q.corrections, search.Correction{Original: c.GetOriginal(), Corrected: c.GetCorrected(), Kind: kind})
 	}
+	if q.config.TypoTolerance {
+		spellings, q.selection, err = q.view().CheckSpelling(ctx, q.indexQuery(nil, nil))
+	}
+	return spellings, err
+}
+
+// correctTypos decides on the corrections of the query. It must precede embedding.
+func (q *Query) correctTypos(ctx context.Context) error {
 	start := time.Now()
-	q.language = q.request.GetLanguage()
-	q.corrected, err = q.view().Correct(ctx, q.indexQuery(nil, nil))
-	if n := len(q.corrected.Corrections); n > 0 {
-		q.recordStep("correct", time.Since(start), fmt.Sprintf("%d misspelled", n))
+	spellings, err := q.checkSpelling(ctx)
+	if found := search.Correct(q.request.GetQuery(), spellings); len(found) > 0 {
+		q.corrections = found
+		q.recordStep("correct", time.Since(start), fmt.Sprintf("%d misspelled", len(found)))
 	}
 	return err
 }
 
-// text returns the query to search for: the request's, with its typos corrected.
-func (q *Query) text() string {
-	if len(q.corrected.Corrections) > 0 {
-		return q.corrected.Text
-	}
-	return q.request.GetQuery()
-}
+// text returns the query for embedding, reranking and detecting its language.
+func (q *Query) text() string { return q.corrections.ForModels(q.request.GetQuery()) }
 
-func correctionsProto(corrections []search.Correction) (out []*granaryv1.Correction) {
-	for _, c := range corrections {
-		out = append(out, &granaryv1.Correction{Original: c.Original, Corrected: c.Corrected})
+// ReportCorrections adds the corrections of a query to its response.
+func ReportCorrections(out *granaryv1.SearchResponse, query string, corrections search.Corrections) {
+	if len(corrections) == 0 {
+		return
 	}
-	return out
+	out.Corrections, out.CorrectedQuery = nil, corrections.Apply(query)
+	for _, c := range corrections {
+		out.Corrections = append(out.Corrections, &granaryv1.Correction{Original: c.Original, Corrected: c.Corrected, Additional: c.Kind != search.CorrectionOfSlip})
+	}
 }
 
 // compiledSynonyms memoizes the rules of the setting retrieval.synonyms.

@@ -53,3 +53,17 @@ func TestSynonymsFollowTheSettingAndAreHighlighted_K3(t *testing.T) {
 		}
 	}
 }
+
+func TestAWordThatMayBeRightStaysInTheEmbedding_K3(t *testing.T) {
+	f := newFixture(t)
+	f.enableResultCache()
+	for range 3 {
+		out, err := f.trySearch("overnighx", granaryv1.SearchMode_SEARCH_MODE_HYBRID)
+		if c := out.GetCorrections(); err != nil || len(c) != 1 || !c[0].GetAdditional() || !out.GetDoubtful() {
+			t.Fatalf("got %v, %v", out, err)
+		}
+		if snippet := out.GetHits()[0].GetSnippetHtml(); !strings.Contains(snippet, "<mark>overnight</mark>") || f.embedded != "overnighx overnight" {
+			t.Errorf("embedded %q, and the snippet is %q", f.embedded, snippet)
+		}
+	}
+}

@@ -45,13 +45,13 @@ func (q *Query) survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.
 	return &granaryv1.SearchResponse{Revision: q.revision, Applied: wire.EffectiveProto(q.config, q.configVersion, q.tenantVersion)}, out, err
 }
 
-// count reports the statistics, the language and the unknown words of the query as it was typed.
+// count reports the statistics, the language and the possible typos of the query as it was typed.
 func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
-	if err := q.correctTypos(ctx); err != nil {
+	spellings, err := q.checkSpelling(ctx)
+	if err != nil {
 		return nil, err
 	}
-	out := &nodev1.SearchSurvey{UnknownWords: q.corrected.Unknown}
-	q.corrected = search.Corrected{Selection: q.corrected.Selection}
+	out := &nodev1.SearchSurvey{UnknownWords: spellings.Unknown, RareWords: spellings.Rare, SpellingDocuments: spellings.Documents}
 	q.detectLanguage()
 	c, err := q.view().Count(ctx, q.indexQuery(nil, nil))
 	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies,
@@ -61,9 +61,11 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 
 // probe reports the best keyword scores, and the query's embeddings if they are asked for.
 func (q *Query) probe(ctx context.Context) (*nodev1.SearchSurvey, error) {
-	q.language = q.request.GetLanguage()
+	_, err := q.checkSpelling(ctx)
+	if err != nil {
+		return nil, err
+	}
 	out := &nodev1.SearchSurvey{Corpus: &nodev1.CorpusStatistics{}}
-	var err error
 	if q.config.Mode != settings.ModeVector {
 		if out.Corpus.BestScores, out.NoPhrase, err = q.view().BestScores(ctx, q.indexQuery(nil, nil)); err != nil {
 			return nil, searchError(err)

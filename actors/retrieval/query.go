@@ -66,11 +66,12 @@ type Query struct {
 	language     string
 	local        search.LocalModel // set if the model is a local one
 	highlighter  *highlight.Highlighter
-	corrected    search.Corrected
-	counted      bool   // the rate limit was charged
-	fallback     string // the response's fallback_used
-	unavailable  string // the failure that caused the keyword fallback
-	message      string // the response's message
+	corrections  search.Corrections
+	selection    *search.Selection // the filter as the spelling check evaluated it; may be nil
+	counted      bool              // the rate limit was charged
+	fallback     string            // the response's fallback_used
+	unavailable  string            // the failure that caused the keyword fallback
+	message      string            // the response's message
 	rerankFailed bool
 	partial      bool // some texts could not be read
 	steps        []*granaryv1.ExplainStep
@@ -153,12 +154,12 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 // indexQuery returns the query for the index. Typo correction uses it too, and so sees the same documents.
 func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) search.Query {
 	sq := search.Query{
-		Text: q.text(), Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
+		Text: q.corrections.FixSlips(q.request.GetQuery()), Corrections: q.corrections, Language: q.language, Filter: q.filter, Explain: q.request.GetExplain(),
 		Mode: q.mode(), Vectors: vectors, RescoringVector: rescoring, Calibrated: q.isCalibrated(), Local: q.local,
 		Fusion: fusionOf(q.config.Fusion), KeywordWeight: keywordWeight(q.config),
 		TopN: q.searchDepth(), Candidates: q.config.Candidates, MinScore: q.config.MinScore, Diversity: q.config.Diversity,
 		Texts: q.loadPassages, External: q.withPreviousVersions(q.externalVectorSearch()),
-		Synonyms: q.synonyms(), IsCommonWord: q.searcher.isCommonWord, Selection: q.corrected.Selection, MaxPerDocument: q.config.MaxPerDocument,
+		Synonyms: q.synonyms(), IsCommonWord: q.searcher.isCommonWord, Selection: q.selection, MaxPerDocument: q.config.MaxPerDocument,
 	}
 	q.addPart(&sq)
 	return sq

@@ -25,6 +25,9 @@ import (
 // shared cache.
 const minSharedChunks = 10_000
 
+// rankingKind starts the keys. It changes when a release ranks differently, or encodes rankings differently.
+const rankingKind = "ranking 2"
+
 // ranking is the result of a search without its texts.
 type ranking struct {
 	Revision uint64             `json:"revision"`
@@ -33,8 +36,8 @@ type ranking struct {
 	Doubtful bool               `json:"doubtful"`
 	NoPhrase bool               `json:"no_phrase"`
 
-	Expansions map[string][]string `json:"expansions,omitempty"`
-	Corrected  search.Corrected    `json:"corrected,omitzero"`
+	Expansions  map[string][]string `json:"expansions,omitempty"`
+	Corrections search.Corrections  `json:"corrections,omitempty"`
 }
 
 var rankingCodec = cache.Codec[*ranking]{
@@ -56,7 +59,7 @@ func (q *Query) sharedRankingEntry(key []string) *cache.Lookup[*ranking] {
 	if err != nil {
 		return nil
 	}
-	parts := []string{"ranking", q.scope.UID, q.stateHash, key[0], string(applied), q.model.Name(), q.vectorStore}
+	parts := []string{rankingKind, q.scope.UID, q.stateHash, key[0], string(applied), q.model.Name(), q.vectorStore}
 	if q.model.Rescorer != nil { // rescoring vectors are added without a commit
 		parts = append(parts, q.model.Rescorer.Model(), strconv.Itoa(view.RescoringVectorCount()))
 	}

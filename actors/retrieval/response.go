@@ -15,9 +15,11 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 		q.message = cmp.Or(q.message, noPhraseMessage(hits))
 	}
 	method, message := q.fallbackStatus()
-	return &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
+	out := &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
 		Applied: q.appliedConfig(), OnTheWay: q.pending, CurrentRevision: q.currentRevision,
-		Doubtful: res.LowConfidence && len(hits) > 0, Corrections: correctionsProto(q.corrected.Corrections), CorrectedQuery: q.corrected.Text}
+		Doubtful: res.LowConfidence && len(hits) > 0}
+	ReportCorrections(out, q.request.GetQuery(), q.corrections)
+	return out
 }
 
 // appliedConfig memoizes the EffectiveConfig message of a configuration. Responses share the message, so

@@ -80,7 +80,7 @@ func (q *Query) fromResultCache(ctx context.Context, key []string) *granaryv1.Se
 // respondFromRanking builds a response from a cached ranking. It returns nil if a hit is no longer valid.
 func (q *Query) respondFromRanking(ctx context.Context, key []string, r *ranking) *granaryv1.SearchResponse {
 	res := search.Result{Hits: r.Hits, Weights: r.Weights, Expansions: r.Expansions, LowConfidence: r.Doubtful, Revision: r.Revision, Plan: search.Plan{NoPhrase: r.NoPhrase}}
-	q.corrected = r.Corrected
+	q.corrections = r.Corrections
 	hits, replacedAny, err := q.highlightHits(ctx, res)
 	if err != nil || replacedAny || q.partial || len(hits) != len(r.Hits) || q.isDropped() {
 		q.partial = false
@@ -110,8 +110,8 @@ func (q *Query) cacheResult(key []string, out *granaryv1.SearchResponse, res sea
 		return nil
 	}
 	a := &cachedResult{found: &ranking{Revision: res.Revision, Hits: shown, Weights: res.Weights, Doubtful: res.LowConfidence, NoPhrase: res.Plan.NoPhrase,
-		Expansions: res.Expansions, Corrected: search.Corrected{Text: q.corrected.Text, Corrections: q.corrected.Corrections}}}
-	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights) + 2*len(q.corrected.Text)
+		Expansions: res.Expansions, Corrections: q.corrections}}
+	size := rankedHitBytes*(1+len(shown)) + 64*len(res.Weights) + 64*len(q.corrections)
 	for _, terms := range res.Expansions {
 		size += 32 * len(terms)
 	}

@@ -32,7 +32,11 @@ func recordsOf(found *v1.SearchResponse, threshold float64) records {
 		if title == "" {
 			title = path.Base(hit.GetDocument())
 		}
-		out.Records = append(out.Records, record{Content: hit.GetText(), Score: hit.GetScore(), Title: title, Metadata: metadataOf(hit)})
+		metadata := metadataOf(hit)
+		if corrected := found.GetCorrectedQuery(); corrected != "" { // Dify keeps nothing but the records
+			metadata["corrected_query"] = corrected
+		}
+		out.Records = append(out.Records, record{Content: hit.GetText(), Score: hit.GetScore(), Title: title, Metadata: metadata})
 	}
 	return out
 }

@@ -102,7 +102,8 @@ func (a *api) Search(_ context.Context, req *v1.SearchRequest) (*v1.SearchRespon
 	a.searches = append(a.searches, req)
 	at := int64(len(a.searches))
 	return &v1.SearchResponse{Hits: []*v1.Hit{{Document: "knowledgeBases/x/documents/same", Score: float64(at)/10 + 0.3},
-		{Document: "knowledgeBases/x/documents/other", Start: at, Score: 2}}}, nil
+		{Document: "knowledgeBases/x/documents/other", Start: at, Score: 2}},
+		Corrections: []*v1.Correction{{Original: req.GetQuery(), Corrected: "valve"}}}, nil
 }
 
 func refusal(code connect.Code, reason, message string) error {

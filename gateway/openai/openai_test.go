@@ -108,7 +108,7 @@ func TestL1_SeveralQueriesShareOneAnswer(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &got); err != nil || status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
-	if len(got.Data) != 2 || got.Data[0].Score != 1 || got.Data[1].Score != 1 || len(got.SearchQuery) != 2 {
+	if len(got.Data) != 2 || got.Data[0].Score != 1 || got.Data[1].Score != 1 || len(got.SearchQuery) != 2 || len(got.Granary.Corrections) != 2 {
 		t.Error(body)
 	}
 	r := a.searches[1].GetRetrieval()

@@ -140,6 +140,8 @@ type results struct {
 	Data        []hit    `json:"data"`
 	HasMore     bool     `json:"has_more"`
 	NextPage    *string  `json:"next_page"`
+
+	Granary *wire.Notes `json:"granary,omitempty"`
 }
 
 // search answers with the best passages for all queries together.
@@ -157,16 +159,19 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := &results{Object: "vector_store.search_results.page", SearchQuery: in.Query, Data: []hit{}}
+	var corrections []*v1.Correction
 	for _, q := range in.Query {
 		req.Query = q
 		got, err := s.searches.Search(r.Context(), req)
 		if err != nil {
 			return nil, err
 		}
+		corrections = append(corrections, got.GetCorrections()...)
 		for _, h := range got.GetHits() {
 			out.add(hitOf(h, got.GetRevision()))
 		}
 	}
+	out.Granary = wire.NotesOf(corrections)
 	if len(in.Query) > 1 {
 		slices.SortStableFunc(out.Data, func(a, b hit) int { return cmp.Compare(b.Score, a.Score) })
 	}

@@ -25,6 +25,9 @@ func (r *searchRun) isLowConfidence() bool {
 	// A query in another language matches no keywords, even in a chunk that answers it.
 	foreign := r.query.Language == "" || !slices.Contains(r.view.languages, r.query.Language) || r.result.Plan.Mode == ModeVector
 	return !slices.ContainsFunc(r.found, func(c candidate) bool {
+		if r.restsOnCorrection(c.chunk) {
+			return false
+		}
 		words := r.keywordScore(&c)
 		if c.embedded && c.near.space == pipeline.SpaceLocal {
 			return r.isConfidentLocal(&c, foreign)

@@ -90,8 +90,13 @@ func maxBM25(terms []wordTerm) float64 {
 	sum := 0.0
 	for i := range terms {
 		weight := terms[i].idf
-		if terms[i].Derived == analysis.DerivedPart { // its compound counts already
+		switch terms[i].Derived {
+		case analysis.DerivedPart: // its compound counts already
 			weight *= analysis.PartShare
+		case analysis.DerivedVariant: // so does its word
+			weight = 0
+		case analysis.DerivedCorrection:
+			weight /= correctionWeight
 		}
 		sum += weight * (bm25K1 + 1)
 	}

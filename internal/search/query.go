@@ -68,7 +68,8 @@ type Query struct {
 	External        ExternalVectorSearch // searches an external vector store; nil: the index has the vectors
 	Synonyms        *Synonyms            // nil: none
 	IsCommonWord    func(string) bool    // reports whether a lower-case word is spelled correctly; may be nil
-	Selection       *Selection           // from [View.Correct] with the same filter, which is then not evaluated again; may be nil
+	Corrections     Corrections          // of Text; those that do not replace their word are searched besides it
+	Selection       *Selection           // from [View.CheckSpelling] with the same filter, which is then not evaluated again; may be nil
 
 	MaxPerDocument int                  // hits from one document; 0: any number
 	Boost          Booster              // scales fused scores; may be nil

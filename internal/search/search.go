@@ -138,6 +138,9 @@ func (r *searchRun) rank() {
 	r.promoteExactMatches()
 	r.boost()
 	r.buildHits()
+	if hits := r.result.Hits; len(hits) > 0 && r.restsOnCorrection(hits[0].chunk) {
+		r.result.LowConfidence = true
+	}
 }
 
 // searchKeywords returns the keyword candidates.
@@ -191,7 +194,7 @@ func (v *View) countDocuments(chunks []scoredChunk, most int) (n int) {
 // analyze returns the query words, and saves them for the highlighter if it can reuse them.
 func (r *searchRun) analyze() []analysis.QueryTerm {
 	languages := r.view.languagesFor(r.query.Language)
-	words := analysis.AnalyzeQuery(r.query.Text, languages)
+	words := r.addCorrections(analysis.AnalyzeQuery(r.query.Text, languages))
 	if len(languages) <= analysis.MaxTrackedLanguages {
 		r.result.words, r.result.languages = words, languages
 	}
@@ -415,4 +418,21 @@ func (r *searchRun) explain() {
 		}
 		r.result.Plan.Terms = append(r.result.Plan.Terms, plan)
 	}
+}
+
+// Selection is the evaluated filter of a query in one view.
+type Selection struct {
+	view          *View
+	allowed       []bitmap
+	chunks, count int // live, and allowed
+}
+
+// selectChunks computes the allowed chunks, unless [View.CheckSpelling] has done so.
+func (r *searchRun) selectChunks(ctx context.Context) error {
+	s := r.query.Selection
+	if s == nil || s.view != r.view {
+		return r.applyFilter(ctx)
+	}
+	r.allowed, r.result.Plan.Chunks, r.result.Plan.Allowed = slices.Clone(s.allowed), s.chunks, s.count
+	return nil
 }

@@ -67,6 +67,22 @@ func (r *searchRun) hasSpelling(term string) bool {
 	return false
 }
 
+// countSpelling counts the visible documents that contain a lower-case word, up to a limit.
+func (r *searchRun) countSpelling(word string, limit int32) (n int32) {
+	term := string(analysis.MarkSpelling) + word
+	for i := 0; i < len(r.view.segs) && n < limit; i++ {
+		d := &r.view.segs[i].seg.terms
+		if at, ok := d.find(term); ok {
+			for p := readPostings(d.list(at)); n < limit && p.next(); {
+				if _, ok := r.firstAllowedFrom(i, uint32(p.chunk)); ok {
+					n++
+				}
+			}
+		}
+	}
+	return n
+}
+
 // acronymVariant returns the plural of an acronym or the singular of its plural, which stemmers do
 // not know: SLA and SLAs. The capitals in the query or in a document tell that a word is one, so
 // HTTPS is not the plural of HTTP.

@@ -50,7 +50,7 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 	if r.query.Synonyms == nil {
 		return nil
 	}
-	_, text := analysis.CutQuotes(analysis.Truncate(r.query.Text))
+	_, text := analysis.CutQuotes(analysis.Truncate(r.query.Corrections.ForHighlights(r.query.Text)))
 	typed, words := analysis.NewPhraseText(text), analysis.WordSequence(text)
 	out, seen, count := make(map[string][]alternative), make(map[[2]string]bool), 0
 	for i, word := range words {

@@ -32,6 +32,8 @@ func weighTerms(terms []wordTerm) ([]wordTerm, float64) {
 		switch {
 		case terms[i].Code && terms[i].df > 0:
 			terms[i].idf *= codeWeight
+		case terms[i].Derived == analysis.DerivedCorrection, terms[i].Derived == analysis.DerivedVariant:
+			terms[i].idf *= correctionWeight
 		case terms[i].Joint:
 			terms[i].idf *= jointWeight
 		}

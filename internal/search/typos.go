@@ -11,129 +11,120 @@ import (
 	"granary.dev/granary/internal/search/analysis"
 )
 
-// Correction is a misspelled word of a query, and the word that replaced it.
-type Correction struct{ Original, Corrected string }
-
-// Corrected is the result of [View.Correct].
-type Corrected struct {
-	Text        string // the corrected query; empty if there are no corrections
-	Corrections []Correction
-	Selection   *Selection `json:"-"` // for [Query.Selection]; may be nil
-	// Unknown maps the words that no document matches to their corrections, or to "".
-	Unknown map[string]string `json:"-"`
-}
-
 const (
-	twoTypoLetters      = 9 // the shortest word that may have two typos
-	wrongInitialLetters = 7 // the shortest word that may start with a wrong key: short ones have too many rhymes
-	stemTypoLetters     = 6 // the shortest stem that is compared with other stems
-	maxUnknownWords     = 8 // per query: more suggest another language, and each costs a dictionary search
+	twoTypoLetters      = 9      // the shortest word that may have two typos
+	wrongInitialLetters = 7      // the shortest word that may start with a wrong key: short ones have too many rhymes
+	maxCountedPostings  = 10_000 // to compare the frequencies of two words
+	stemTypoLetters     = 6      // the shortest stem that is compared with other stems
+	maxCheckedWords     = 8      // unknown or rare, per query: more suggest another language, and each costs a dictionary search
 )
 
-// Correct replaces each misspelled word of q.Text with the closest word of the documents that q may
-// return. A word is misspelled if it is not a common word, and none of those documents matches it.
-// Numbers, codes, acronyms, quoted phrases and scripts without spaces are never changed.
+// Spellings is what one index knows about the words of a query that may be misspelled. Its keys are the
+// words as they were typed, and a proposed correction may be "".
+type Spellings struct {
+	Unknown   map[string]string // proposals for the words that no document matches
+	Rare      map[string]string // proposals for the words that few documents have
+	Documents map[string]int32  // that have a rare word or a proposal, counted as far as [Correct] needs
+}
+
+// CheckSpelling looks for typos in q.Text, and proposes the closest words of the documents that q may
+// return. It skips common words, numbers, codes, acronyms, quoted phrases and scripts without spaces.
+// The selection, which may be nil, is for [Query.Selection].
 //
 // The only error is ctx's.
-func (v *View) Correct(ctx context.Context, q Query) (out Corrected, err error) {
+func (v *View) CheckSpelling(ctx context.Context, q Query) (Spellings, *Selection, error) {
 	text := analysis.Truncate(q.Text)
 	suspects := slices.DeleteFunc(analysis.PlainWords(text), func(w analysis.Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
 	if len(suspects) == 0 {
-		return out, nil
+		return Spellings{}, nil, nil
 	}
 	r := searchRun{view: v, query: q}
 	if err := r.selectChunks(ctx); err != nil {
-		return out, err
+		return Spellings{}, nil, err
 	}
-	unknown := r.findReplacements(text, suspects)
-	out = Replace(q.Text, unknown)
-	out.Unknown, out.Selection = unknown, &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}
-	return out, nil
+	return r.checkWords(text, suspects), &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}, nil
 }
 
-// Replace applies corrections, such as [Corrected.Unknown], to a query.
-func Replace(query string, replacements map[string]string) (out Corrected) {
-	if len(replacements) == 0 {
-		return out
-	}
-	var corrected strings.Builder
-	text, done := analysis.Truncate(query), 0
-	for _, w := range analysis.PlainWords(text) {
-		c := Correction{Original: text[w.Start:w.End], Corrected: replacements[text[w.Start:w.End]]}
-		if c.Corrected == "" {
-			continue
-		}
-		corrected.WriteString(text[done:w.Start] + c.Corrected)
-		if done = w.End; !slices.Contains(out.Corrections, c) {
-			out.Corrections = append(out.Corrections, c)
-		}
-	}
-	if len(out.Corrections) > 0 {
-		out.Text = corrected.String() + query[done:]
-	}
-	return out
-}
-
-// BestCorrection picks among the corrections that several indexes propose for a word: the closest, and then
-// the one that most of them propose. Empty proposals do not count.
-func BestCorrection(typed string, proposals []string) (best string) {
-	votes := make(map[string]int)
-	cost := func(word string) int { return typoCost(strings.ToLower(typed), strings.ToLower(word)) }
-	for _, p := range proposals {
-		if votes[p]++; p != "" && (best == "" || cmp.Or(cost(p)-cost(best), votes[best]-votes[p]) < 0) {
-			best = p
-		}
-	}
-	return best
-}
-
-// Selection is the evaluated filter of a query in one view.
-type Selection struct {
-	view          *View
-	allowed       []bitmap
-	chunks, count int // live, and allowed
-}
-
-// selectChunks computes the allowed chunks, unless [View.Correct] has done so.
-func (r *searchRun) selectChunks(ctx context.Context) error {
-	s := r.query.Selection
-	if s == nil || s.view != r.view {
-		return r.applyFilter(ctx)
-	}
-	r.allowed, r.result.Plan.Chunks, r.result.Plan.Allowed = slices.Clone(s.allowed), s.chunks, s.count
-	return nil
-}
-
-func (q *Query) isCommonWord(word string) bool {
-	return analysis.IsStopWord(word) || analysis.IsQuestionWord(word) || q.IsCommonWord != nil && q.IsCommonWord(word)
-}
-
-// findReplacements maps the suspects that no document matches to their corrections, or to "" if they have none.
-func (r *searchRun) findReplacements(text string, suspects []analysis.Range) map[string]string {
-	replacements, seen := make(map[string]string), make(map[string]bool)
+func (r *searchRun) checkWords(text string, suspects []analysis.Range) (out Spellings) {
+	seen := make(map[string]bool)
 	var synonyms map[string][]alternative
 	for _, w := range suspects {
 		typed := text[w.Start:w.End]
-		if seen[typed] || len(replacements) == maxUnknownWords {
+		if seen[typed] {
 			continue
 		}
 		seen[typed] = true
-		word := string(analysis.Normalize(nil, typed))
-		if r.hasSpelling(string(analysis.MarkSpelling) + word) {
+		word := lowerCase(typed)
+		documents := r.countSpelling(word, maxRareDocuments+1)
+		proposals := &out.Unknown
+		if documents > 0 {
+			proposals = &out.Rare
+		}
+		if documents > maxRareDocuments || len(*proposals) == maxCheckedWords {
 			continue
 		}
 		if synonyms == nil {
 			synonyms = r.synonymsOfQuery()
 		}
-		t := &r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0]
-		if r.isKnown(t) || len(synonyms[word]) > 0 {
+		if len(synonyms[word]) > 0 {
 			continue
 		}
-		if r.addAlternatives(t, r.alternativesOf(t, nil)); !r.isKnown(t) {
-			replacements[typed] = analysis.WithCaseOf(typed, r.closestWord(t))
+		proposal, known := "", false
+		if documents > 0 {
+			proposal = r.usualSpelling(word)
+			put(&out.Documents, typed, documents)
+		} else if proposal, known = r.proposeFor(word); known {
+			continue
+		}
+		put(proposals, typed, analysis.WithCaseOf(typed, proposal))
+		if proposal != "" {
+			put(&out.Documents, (*proposals)[typed], r.countSpelling(proposal, maxRareDocuments*usualSpellingRatio))
 		}
 	}
-	return replacements
+	return out
+}
+
+// put adds an entry to a map, which it makes if needed.
+func put[V any](m *map[string]V, key string, value V) {
+	if *m == nil {
+		*m = make(map[string]V)
+	}
+	(*m)[key] = value
+}
+
+func lowerCase(word string) string { return string(analysis.Normalize(nil, word)) }
+
+// proposeFor returns the correction of a word that no visible document spells that way, unless one matches it anyway.
+func (r *searchRun) proposeFor(word string) (proposal string, known bool) {
+	t := &r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0]
+	if r.isKnown(t) {
+		return "", true
+	}
+	if r.addAlternatives(t, r.alternativesOf(t, nil)); r.isKnown(t) {
+		return "", true
+	}
+	return r.closestWord(t), false
+}
+
+// usualSpelling returns the word of the most visible documents that is one typo from word, or "".
+// Another ending is no typo.
+func (r *searchRun) usualSpelling(word string) (best string) {
+	found, most := r.spellingsNear(word, 1, false), int32(0)
+	slices.Sort(found)
+	for _, other := range slices.Compact(found) {
+		if strings.HasPrefix(word, other) || strings.HasPrefix(other, word) || analysis.IsStopWord(other) ||
+			analysis.StripAccents(word) == analysis.StripAccents(other) || r.isSameWord(word, other) {
+			continue
+		}
+		if n := r.countSpelling(other, maxCountedPostings); n > most {
+			best, most = other, n
+		}
+	}
+	return best
+}
+
+func (q *Query) isCommonWord(word string) bool {
+	return analysis.IsStopWord(word) || analysis.IsQuestionWord(word) || q.IsCommonWord != nil && q.IsCommonWord(word)
 }
 
 // isKnown reports whether a visible document matches a word in its text or name.
@@ -249,9 +240,8 @@ func (r *searchRun) appendInflections(found []string, seg int, stem string, s *a
 
 // countVisible counts the visible chunks that match a word, up to a limit.
 func (r *searchRun) countVisible(word string) (n int) {
-	const enough = 10_000
 	for _, l := range r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0].lists {
-		for p := readPostings(l.list); l.share > 1-analysis.FoldedShare && n < enough && p.next(); {
+		for p := readPostings(l.list); l.share > 1-analysis.FoldedShare && n < maxCountedPostings && p.next(); {
 			if r.isAllowed(l.seg, uint32(p.chunk)) {
 				n++
 			}

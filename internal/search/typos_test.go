@@ -13,13 +13,73 @@ import (
 	"granary.dev/granary/internal/search/filter"
 )
 
-func correct(t testing.TB, v *search.View, q search.Query) search.Corrected {
+type corrected struct {
+	Text        string // empty if there are no corrections
+	Corrections search.Corrections
+	Selection   *search.Selection
+}
+
+func correct(t testing.TB, v *search.View, q search.Query) corrected {
 	t.Helper()
-	c, err := v.Correct(t.Context(), q)
+	spellings, selection, err := v.CheckSpelling(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
 	}
+	c := corrected{Corrections: search.Correct(q.Text, spellings), Selection: selection}
+	if len(c.Corrections) > 0 {
+		c.Text = c.Corrections.Apply(q.Text)
+	}
 	return c
+}
+
+// findCorrected searches by keywords with typo tolerance.
+func findCorrected(t testing.TB, v *search.View, text string) search.Result {
+	t.Helper()
+	q := words(text)
+	q.Corrections = correct(t, v, q).Corrections
+	q.Text = q.Corrections.FixSlips(text)
+	return find(t, v, q)
+}
+
+func TestAHitThatRestsOnTheCorrectionOfAPossibleWordHasLowConfidence_K3(t *testing.T) {
+	v := texts(t, "en", "Emigration rose after the drought in the northern valleys.", "Adsorption needs a porous surface.", "Lunch is at noon.")
+	for text, low := range map[string]bool{
+		"emigratoin": false, "emigrattion": false, "emigrtion": false, "drought emigretion northern valleys": false,
+		"absorption": true, "absorption surface": true, "draught": true, "emigretion": true,
+	} {
+		if r := findCorrected(t, v, text); len(r.Hits) == 0 || r.LowConfidence != low {
+			t.Errorf("%s finds %v, low confidence: %v", text, ids(r.Hits), r.LowConfidence)
+		}
+	}
+	if typed, added := findCorrected(t, v, "adsorption"), findCorrected(t, v, "absorption"); added.Hits[0].Score >= typed.Hits[0].Score {
+		t.Errorf("the correction scores %v, and the word %v", added.Hits[0].Score, typed.Hits[0].Score)
+	}
+	const text = "Absorption in the vallyes"
+	if got := correct(t, v, words(text)).Corrections.ForModels(text); got != "Absorption Adsorption in the valleys" {
+		t.Errorf("%q is embedded", got)
+	}
+}
+
+func TestATypoInOneDocumentDoesNotHideTheRightSpelling_K3_INV17(t *testing.T) {
+	docs := []search.SegmentDoc{in("en", "typo", "Send the invoise today."), in("en", "name", "Ask Martina.")}
+	for i := range 5 {
+		docs = append(docs, in("en", fmt.Sprint("right", i), "Martin pays the invoice."))
+	}
+	v := indexOf(t, docs...)
+	if r := findCorrected(t, v, "invoise"); len(r.Hits) != 6 || r.Hits[0].DocumentID != "typo" || r.LowConfidence {
+		t.Errorf("found %v, low confidence: %v", ids(r.Hits), r.LowConfidence)
+	}
+	for _, text := range []string{"invoice", "Martina"} {
+		if c := correct(t, v, words(text)); c.Text != "" {
+			t.Errorf("%s was corrected to %s", text, c.Text)
+		}
+	}
+	masked := v.Restrict(new(search.AccessCache), search.Reader{
+		RuleOf: func(id string) (*kb.AccessRule, bool) { return map[string]*kb.AccessRule{"right0": {}}[id], true },
+		Allows: func(rule *kb.AccessRule) bool { return rule == nil }})
+	if c := correct(t, masked, words("invoise")); c.Text != "" {
+		t.Errorf("a hidden document made %s the usual spelling", c.Text)
+	}
 }
 
 func spellingIndex(t testing.TB) *search.View {
@@ -50,7 +110,7 @@ func TestTyposAreCorrected_K3(t *testing.T) {
 			t.Errorf("%s: corrected to %q with %v, want %q", typed, got.Text, got.Corrections, want)
 		}
 	}
-	if got := correct(t, v, words("Clsuter boosk Clsuter")).Corrections; fmt.Sprint(got) != "[{Clsuter Cluster} {boosk books}]" {
+	if got := correct(t, v, words("Clsuter boosk Clsuter")).Corrections; fmt.Sprint(got) != "[{Clsuter Cluster 0} {boosk books 1}]" {
 		t.Errorf("reported %v", got)
 	}
 }
@@ -118,6 +178,7 @@ func FuzzCorrect(f *testing.F) {
 				t.Errorf("%q became %q with %v", text, c.Text, c.Corrections)
 			}
 		}
+		q.Text, q.Corrections = c.Corrections.FixSlips(text), c.Corrections
 		r := find(t, v, q)
 		r.Highlighter(text).Show(text, "en")
 		segment(t, in("", "d", text))

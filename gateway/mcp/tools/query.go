@@ -77,7 +77,7 @@ func notes(r *v1.SearchResponse) []string {
 	case r.GetDoubtful():
 		out = append(out, "Low confidence: these are the closest passages, but they may not answer the question.")
 	}
-	for _, note := range []string{failureNote(r), correctionNote(r)} {
+	for _, note := range []string{failureNote(r), inprocess.CorrectionNote(r.GetCorrections())} {
 		if note != "" {
 			out = append(out, note)
 		}
@@ -89,18 +89,6 @@ func notes(r *v1.SearchResponse) []string {
 		out = append(out, fmt.Sprintf("%d documents are still being processed and are not searchable yet.", n))
 	}
 	return out
-}
-
-// correctionNote reports the typos that a search corrected, or returns "".
-func correctionNote(r *v1.SearchResponse) string {
-	var words []string
-	for _, c := range r.GetCorrections() {
-		words = append(words, fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected()))
-	}
-	if len(words) == 0 {
-		return ""
-	}
-	return "Corrected " + strings.Join(words, ", ") + ". Put a word in quotation marks to search for it as typed."
 }
 
 // passage is a hit as a model reads it.

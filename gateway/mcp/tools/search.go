@@ -69,7 +69,7 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 		p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
 		out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip.Runes(hit.GetText(), resultChars), hitLink(ctx, hit)})
 	}
-	out.Message = strings.TrimSpace(failureNote(found) + " " + correctionNote(found))
+	out.Message = strings.TrimSpace(failureNote(found) + " " + inprocess.CorrectionNote(found.GetCorrections()))
 	if more {
 		out.Message = strings.TrimSpace(fmt.Sprintf("%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
 			out.Message, maxSearched))

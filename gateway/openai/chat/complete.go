@@ -84,7 +84,8 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 		wire.Fail(w, err)
 		return
 	}
-	c := reply{relay: relay, text: &text{hits: relay.First.GetFound().GetHits(), links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
+	found := relay.First.GetFound()
+	c := reply{relay: relay, text: &text{hits: found.GetHits(), corrections: found.GetCorrections(), links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
 		head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
 	if in.Stream {
 		c.stream(in.StreamOptions.IncludeUsage)

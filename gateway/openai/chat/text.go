@@ -45,11 +45,12 @@ type place struct {
 
 // text makes one text of an answer. Sources have numbers in the order in which they are named.
 type text struct {
-	links   inprocess.Links
-	hits    []*v1.Hit
-	numbers map[int32]int
-	sources []source
-	joined  bool // nothing stands between the last statement and the next one
+	links       inprocess.Links
+	hits        []*v1.Hit
+	corrections []*v1.Correction
+	numbers     map[int32]int
+	sources     []source
+	joined      bool // nothing stands between the last statement and the next one
 }
 
 // cite returns the number of a hit, which is a source from now on.
@@ -116,8 +117,12 @@ func (t *text) end(e *v1.AnswerEnd) string {
 			out += " These are the closest passages."
 		}
 	}
+	note := inprocess.CorrectionNote(t.corrections) // in the text, because chat front ends show no other field
+	if note != "" {
+		note = "\n\n" + note
+	}
 	if len(t.sources) == 0 {
-		return out
+		return out + note
 	}
 	out += conversation.SourcesHeading
 	for i, s := range t.sources {
@@ -131,7 +136,7 @@ func (t *text) end(e *v1.AnswerEnd) string {
 		}
 		out += fmt.Sprintf("- [%d] %s\n", i+1, name)
 	}
-	return out
+	return out + note
 }
 
 // nameOf is what people call the document of a hit.

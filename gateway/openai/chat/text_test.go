@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"strings"
 	"testing"
 
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -17,5 +18,12 @@ func TestL3_CitationsStayOutsideOfBlocks(t *testing.T) {
 		if got := out.statement(&v1.AnswerStatement{Text: said, Citations: []*v1.Citation{{Hit: 1}}}); got != want {
 			t.Errorf("%q: got %q, want %q", said, got, want)
 		}
+	}
+}
+
+func TestAnAnswerEndsWithTheCorrectionsOfItsQuestion_K3(t *testing.T) {
+	answer := text{corrections: []*v1.Correction{{Original: "valvo", Corrected: "valve", Additional: true}}}
+	if got := answer.end(nil); !strings.Contains(got, `Corrected "valvo" to "valve" (both were searched).`) {
+		t.Errorf("got %q", got)
 	}
 }

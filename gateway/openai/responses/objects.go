@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"granary.dev/granary/gateway/openai"
+	"granary.dev/granary/gateway/openai/wire"
 )
 
 // The statuses of a response and of its items.
@@ -36,6 +37,7 @@ type response struct {
 	Tools             []json.RawMessage `json:"tools"`
 	ToolChoice        any               `json:"tool_choice"`
 	ParallelToolCalls bool              `json:"parallel_tool_calls"`
+	Granary           *wire.Notes       `json:"granary,omitempty"`
 }
 
 type searchCall struct {

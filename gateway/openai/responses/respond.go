@@ -93,6 +93,7 @@ func newBuilder(in *request, relay *conversation.Relay) *builder {
 			Text: object{"format": object{"type": "text"}}, Tools: append([]json.RawMessage{}, in.Tools...), ToolChoice: cmp.Or[any](in.ToolChoice, "auto")},
 		message: message{ID: messagePrefix + id, Type: "message", Status: inProgress, Role: "assistant", Content: []*outputText{}},
 		part:    outputText{Type: "output_text", Annotations: []annotation{}}}
+	b.response.Granary = wire.NotesOf(relay.First.GetFound().GetCorrections())
 	b.send("response.created", object{"response": b.response})
 	b.send("response.in_progress", object{"response": b.response})
 	if in.fileSearch != nil {

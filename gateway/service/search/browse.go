@@ -30,6 +30,7 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 		return nil, err
 	}
 	call := &nodev1.ListFacets{Request: req}
+	partial := false
 	if req.Query = strings.TrimSpace(req.GetQuery()); req.GetQuery() != "" {
 		// The application runs the same search for its hits, so this one is left out of analytics.
 		found, err := s.Search(ctx, &v1.SearchRequest{KnowledgeBase: id, Query: req.GetQuery(), Filter: req.GetFilter(), AsUser: req.GetAsUser(),
@@ -37,10 +38,14 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 		if err != nil {
 			return nil, err
 		}
+		partial = len(found.GetHits()) == facetHits
 		for _, hit := range found.GetHits() {
 			call.DocumentIds = append(call.DocumentIds, path.Base(hit.GetDocument()))
 		}
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFacets{ListFacets: call}}, "")
+	if facets := reply.GetFacets(); facets != nil {
+		facets.Partial = partial
+	}
 	return rpc.Result(reply.GetFacets(), err)
 }

@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
@@ -70,4 +71,30 @@ func EditDistance(a, b string) int {
 		t.Push(BaseLetter(r))
 	}
 	return t.Distance()
+}
+
+// IsSlip reports whether typed differs from word by a slip of the fingers that hardly ever gives another
+// word: two swapped letters, a letter once instead of twice or the reverse, or a missing or extra letter
+// inside a long word. Both are in lower case. docs/benchmarks.md gives the error rate.
+func IsSlip(typed, word string) bool {
+	const (
+		shortWord = 6 // the beginning and the ending of such a word distinguish it from many others
+		longWord  = 9
+	)
+	a, b := []rune(strings.Map(BaseLetter, typed)), []rune(strings.Map(BaseLetter, word))
+	letters, head, tail := len(b), 0, 0
+	var before rune
+	for ; len(a) > 0 && len(b) > 0 && a[0] == b[0]; head++ {
+		before, a, b = a[0], a[1:], b[1:]
+	}
+	for ; len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1]; tail++ {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	switch differing := slices.Concat(a, b); {
+	case letters <= shortWord && (head == 0 || tail < 2):
+		return false
+	case len(differing) == 1:
+		return differing[0] == before || letters >= longWord && head >= 2 && tail >= 2
+	}
+	return len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
 }

@@ -27,10 +27,12 @@ type Derivation uint8
 
 // The derivations.
 const (
-	DerivedPiece  Derivation = iota + 1 // the number or the word of 16GB or Windows11
-	DerivedPrefix                       // the letters of QX7130, which a query omits because other codes share them
-	DerivedJoined                       // 16 GB as 16gb
-	DerivedPart                         // a part of a closed compound in a query
+	DerivedPiece      Derivation = iota + 1 // the number or the word of 16GB or Windows11
+	DerivedPrefix                           // the letters of QX7130, which a query omits because other codes share them
+	DerivedJoined                           // 16 GB as 16gb
+	DerivedPart                             // a part of a closed compound in a query
+	DerivedCorrection                       // the correction of a query word that no document has, but that may be right
+	DerivedVariant                          // the usual spelling of a query word that few documents have
 )
 
 const (

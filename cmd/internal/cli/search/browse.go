@@ -68,6 +68,9 @@ func NewFacetsCmd(a *cmdutil.App) *cobra.Command {
 
 func printFacets(o *output.Printer, res *granaryv1.ListFacetsResponse) {
 	o.Notef("counted %s", output.Plural(int(res.GetDocumentCount()), "document"))
+	if res.GetPartial() {
+		o.Notef("note: only the documents of the 100 best hits are counted, so more may match")
+	}
 	if res.GetMoreFields() {
 		o.Notef("note: only the most frequent metadata keys are shown")
 	}

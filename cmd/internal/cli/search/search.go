@@ -102,7 +102,11 @@ func printResults(o *output.Printer, res *granaryv1.SearchResponse) {
 func noteCorrections(o *output.Printer, res *granaryv1.SearchResponse) {
 	var words []string
 	for _, c := range res.GetCorrections() {
-		words = append(words, fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected()))
+		pair := fmt.Sprintf("%q to %q", c.GetOriginal(), c.GetCorrected())
+		if c.GetAdditional() {
+			pair += " (both were searched)"
+		}
+		words = append(words, pair)
 	}
 	if len(words) > 0 {
 		o.Notef("note: corrected %s; use --typo-tolerance=false to search as typed", strings.Join(words, ", "))

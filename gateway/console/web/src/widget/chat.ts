@@ -2,7 +2,7 @@ import { answerText, citedHits, renderAnswer, type Statement } from "../text/ans
 import { element, fill } from "../text/dom";
 import type { Hit } from "./api";
 import { type Context, fileIcon, icon, iconButton, note, opener, problem, progress, thumbs } from "./parts";
-import { caption } from "./search";
+import { caption, correctionNote, type Found } from "./search";
 
 interface End {
   outcome?: string;
@@ -10,7 +10,7 @@ interface End {
 }
 
 interface AskResponse {
-  found?: { hits?: Hit[] };
+  found?: Found;
   statement?: Statement;
   end?: End;
 }
@@ -132,6 +132,8 @@ class Turn {
     const { labels } = this.context;
     if (found) {
       this.hits = found.hits ?? [];
+      const corrected = correctionNote(this.context, found);
+      if (corrected) this.answer.before(corrected);
       fill(this.footer, progress(labels.writing));
     } else if (statement) {
       this.statements.push(statement);

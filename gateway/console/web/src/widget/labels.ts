@@ -11,6 +11,7 @@ export const defaultLabels = {
   noResults: "No results. Try other words.",
   closestResults: "No exact match. These are the closest results.",
   corrected: "Showing results for",
+  alsoSearched: "Including results for",
   askInstead: "Ask AI",
   chat: "Chat",
   question: "Ask a question",

@@ -7,10 +7,11 @@ import type { Hit } from "./api";
 import { button, type Context, fileIcon, icon, note, opener, problem, progress, thumbs } from "./parts";
 import { Suggestions } from "./suggestions";
 
-interface Found {
+export interface Found {
   hits?: Hit[];
   doubtful?: boolean;
   correctedQuery?: string;
+  corrections?: { additional?: boolean }[];
 }
 
 /** The search box and its results. */
@@ -81,13 +82,14 @@ export class SearchView {
     }
   }
 
-  private show(query: string, { hits = [], doubtful, correctedQuery }: Found): void {
+  private show(query: string, found: Found): void {
+    const { hits = [], doubtful } = found;
     const { labels } = this.context;
     const { onAsk } = this;
     const caveat = hits.length === 0 ? labels.noResults : doubtful && labels.closestResults;
     fill(
       this.status,
-      correctedQuery && note(`${labels.corrected} `, element("b", {}, correctedQuery)),
+      correctionNote(this.context, found),
       caveat ? note(caveat) : element("span", { className: "unseen" }, `${labels.results}: ${hits.length}`),
     );
     const rows = hits.map((hit) => element("li", {}, this.row(hit)));
@@ -140,4 +142,10 @@ function snippetOf({ snippetHtml = "", headings, mediaType }: Hit): HTMLElement 
     text = prose.textContent;
   }
   return highlight(element("span", { className: "snippet", dir: "auto" }, text));
+}
+
+/** Says which corrected query was searched, if any. */
+export function correctionNote({ labels }: Context, { correctedQuery, corrections }: Found): HTMLElement | false {
+  const label = corrections?.some((c) => c.additional) ? labels.alsoSearched : labels.corrected;
+  return !!correctedQuery && note(`${label} `, element("b", {}, correctedQuery));
 }
