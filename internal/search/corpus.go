@@ -16,14 +16,18 @@ type Corpus struct {
 	ExactDocuments int // with the exact word of a one-word query; a view counts up to two
 }
 
-// Count returns the view's statistics for the words of q, without BestScores. The only error is ctx's.
+// Count returns the view's statistics for the words of q, without BestScores. Its errors are
+// ctx's and those of [Query.Texts].
 func (v *View) Count(ctx context.Context, q Query) (Corpus, error) {
 	r := searchRun{view: v, query: q}
 	if err := r.selectChunks(ctx); err != nil { // query expansion uses only the words of allowed chunks
 		return Corpus{}, err
 	}
 	out := Corpus{Chunks: int64(v.population()), Length: v.total, Frequencies: make(map[string]int64)}
-	terms := r.expand(r.analyze())
+	terms, err := r.expand(ctx, r.analyze())
+	if err != nil {
+		return Corpus{}, err
+	}
 	for _, t := range terms {
 		out.Frequencies[t.Word] = int64(t.df)
 	}

@@ -2,18 +2,21 @@ package search
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"granary.dev/granary/internal/search/analysis"
 )
 
 // Query expansion lets a word match more than its own forms: its synonyms, inflections that no
-// stemmer covers, and compounds that contain it. A word and its alternatives score as one term, so
-// a rare alternative does not outweigh the word.
+// stemmer covers, its spelling as two words, and compounds that contain it. A word and its
+// alternatives score as one term, so a rare alternative does not outweigh the word.
 
 // The weights of alternatives, relative to the word as it was typed.
 const (
+	joinedShare     = 1 // two words of the query as one
 	inflectionShare = 0.9
+	splitShare      = 0.9
 	synonymShare    = 0.8
 	compoundShare   = 0.6
 )
@@ -22,24 +25,36 @@ const (
 type alternative struct {
 	words [][]string
 	share float32
+	// phrase, if set, must occur in the chunk's text. [searchRun.verifyPhrases] replaces it with chunks.
+	phrase string
+	chunks [][]occurrence // by segment; nil: look up words
 }
 
-// expand looks up the query words with their alternatives, and appends the parts of compounds.
-func (r *searchRun) expand(words []analysis.QueryTerm) []wordTerm {
+// expand looks up the query words with their alternatives, and appends the parts of compounds and the
+// words that two of them make. Its errors are those of [Query.Texts].
+func (r *searchRun) expand(ctx context.Context, words []analysis.QueryTerm) ([]wordTerm, error) {
 	terms := r.view.lookUp(words)
-	synonyms := r.synonymsOfQuery()
+	synonyms, joined := r.synonymsOfQuery(), r.joinedWords(len(words))
 	for i := range words {
 		t := &terms[i]
-		r.addAlternatives(t, r.alternativesOf(t, synonyms[t.Word]))
+		alternatives, err := r.verifyPhrases(ctx, append(joinedAlternatives(joined, t.Word), r.alternativesOf(t, synonyms[t.Word])...))
+		if err != nil {
+			return nil, err
+		}
+		r.addAlternatives(t, alternatives)
 		word, parts := t.Word, r.splitCompound(t)
 		for _, part := range r.view.lookUp(parts) {
-			if !slices.ContainsFunc(terms, func(o wordTerm) bool { return o.Word == part.Word }) {
+			if !hasWord(terms, part.Word) {
 				terms = append(terms, part)
 				r.noteExpansion(word, analysis.TermsOfForms(part.Forms))
 			}
 		}
 	}
-	return terms
+	return r.addJoinedTerms(ctx, terms, joined)
+}
+
+func hasWord(terms []wordTerm, word string) bool {
+	return slices.ContainsFunc(terms, func(t wordTerm) bool { return t.Word == word })
 }
 
 // alternativesOf returns the alternatives of a word, by descending share.
@@ -49,15 +64,15 @@ func (r *searchRun) alternativesOf(t *wordTerm, synonyms []alternative) (out []a
 		inflections = r.ownTerms(inflections, variant, t.Stem, func(string) bool { return true })
 	}
 	if len(inflections) > 0 {
-		out = append(out, alternative{[][]string{inflections}, inflectionShare})
+		out = append(out, alternative{words: [][]string{inflections}, share: inflectionShare})
 	}
-	out = append(out, synonyms...)
+	out = append(append(out, r.splitAlternatives(t)...), synonyms...)
 	var compounds []string
 	for _, word := range r.compoundsWith(t) {
 		compounds = r.ownTerms(compounds, word, true, func(l string) bool { return l == "" || writesClosedCompounds(l) })
 	}
 	if len(compounds) > 0 {
-		out = append(out, alternative{[][]string{compounds}, compoundShare})
+		out = append(out, alternative{words: [][]string{compounds}, share: compoundShare})
 	}
 	return out
 }
@@ -115,7 +130,12 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 	for seg := range r.view.segs {
 		s := &r.view.segs[seg]
 		for _, a := range alternatives {
-			found := s.withoutHidden(s.seg.terms.match(a.words))
+			var found []occurrence
+			if a.chunks != nil {
+				found = slices.Clone(a.chunks[seg])
+			} else {
+				found = s.withoutHidden(s.seg.terms.match(a.words))
+			}
 			for i := range t.lists {
 				if l := &t.lists[i]; l.seg == seg {
 					found = l.removeFrom(found, &s.seg.terms)

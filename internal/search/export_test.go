@@ -16,6 +16,9 @@ func WaitForMerges(x *Index) {
 // MarkSecondRelease makes v write snapshots as the second release does, apart from its terms.
 func MarkSecondRelease(v *View) { v.analyzer = analyzerSecond }
 
+// MarkThirdRelease is like MarkSecondRelease.
+func MarkThirdRelease(v *View) { v.analyzer = analyzerThird }
+
 // DropCodes makes v compare all vectors from now on. Nothing else may use it meanwhile.
 func DropCodes(v *View) {
 	for _, s := range v.segs {

@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"context"
 	"math"
 
 	"granary.dev/granary/internal/search/analysis"
@@ -148,13 +149,18 @@ func termScore(weight, frequency, fixed, perTerm float32, length uint16) float32
 }
 
 // prepareTerms analyses, expands and weights the query words.
-func (r *searchRun) prepareTerms() {
+func (r *searchRun) prepareTerms(ctx context.Context) error {
 	if r.query.Mode == ModeVector {
-		return
+		return nil
 	}
-	r.terms, r.bound = weighTerms(r.useCorpus(r.expand(r.analyze())))
+	terms, err := r.expand(ctx, r.analyze())
+	if err != nil {
+		return err
+	}
+	r.terms, r.bound = weighTerms(r.useCorpus(terms))
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {
 		r.result.Weights[r.terms[i].Word] = r.terms[i].idf
 	}
+	return nil
 }

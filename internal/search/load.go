@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/codes"
 	"granary.dev/granary/internal/search/filter"
 )
@@ -269,6 +270,9 @@ func (d *decoder) segment() segView {
 		s.languages = append(s.languages, d.text())
 	}
 	s.terms = d.terms(chunks)
+	if flags&hasVariants == 0 && d.err == nil && s.hasVariants() {
+		d.analyzer = max(d.analyzer, analyzerThird)
+	}
 	s.names = d.names(s, flags&hasNames != 0)
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
 		s.vectors = append(s.vectors, d.vectors(chunks))
@@ -279,6 +283,16 @@ func (d *decoder) segment() segView {
 		v.markDeadChunks()
 	}
 	return v
+}
+
+// hasVariants reports whether the current analyzer gives the segment other terms than the third one did.
+func (s *Segment) hasVariants() bool {
+	for i := range s.descs {
+		if name := s.descs[i].Load().name; !analysis.IsASCII(name) && analysis.HasVariants([]byte(name)) {
+			return true
+		}
+	}
+	return analysis.HasVariants(s.terms.blob)
 }
 
 // names reads the index of document names, or builds it if it is not stored.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
@@ -190,6 +191,108 @@ func TestASnapshotKeepsTheVersionOfItsAnalyzer_H3(t *testing.T) {
 			t.Cleanup(x.Close)
 			if v = x.View(); v.HasLegacyTerms() != legacy || len(found(t, v, "wheat")) != 1 {
 				t.Errorf("legacy %v was loaded as %v", legacy, v.HasLegacyTerms())
+			}
+		}
+	}
+}
+
+// foundReading is like found, for a search that can read texts and has synonyms.
+func foundReading(t *testing.T, v *search.View, query, synonyms string) (out []string) {
+	t.Helper()
+	rules, err := settings.ParseSynonyms(synonyms)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := reading(words(query))
+	q.Synonyms = search.NewSynonyms(rules)
+	for _, h := range find(t, v, q).Hits {
+		out = append(out, h.DocumentID)
+	}
+	return out
+}
+
+func TestASynonymIsAPhraseWithItsSymbols_K3(t *testing.T) {
+	const rules = "bom, bill of materials; f#, fsharp; .env, dotenv; c, clang; o-, universal donor"
+	v := texts(t, "en", "attach the bills of materials", "materials of the bill", "fsharp", "edit the .env file", "dotenv", "the env of a job", "clang", "universal donor")
+	for query, want := range map[string]string{"bom": "attach the bills of materials", "F#": "fsharp", "grade F": "", "C++": "", "C": "clang",
+		"dotenv": "dotenv|edit the .env file", "(.env)": "dotenv|edit the .env file|the env of a job", "env": "edit the .env file|the env of a job", "O-": "universal donor", "O+": ""} {
+		if got := foundReading(t, v, query, rules); strings.Join(slices.Sorted(slices.Values(got)), "|") != want {
+			t.Errorf("%s: found %q, want %q", query, got, want)
+		}
+	}
+}
+
+func TestChunksThatAreNotReadMatchAPhraseAsThoseThatAre_K3(t *testing.T) {
+	for format, want := range map[string]int{"the help desk %d": 200, "help with the desk %d": 0} {
+		var list []string
+		for i := range 200 {
+			list = append(list, fmt.Sprintf(format, i))
+		}
+		q := reading(words("helpdesk"))
+		q.TopN = 1000
+		if got := len(find(t, texts(t, "en", list...), q).Hits); got != want {
+			t.Errorf("%s: %d hits, want %d", format, got, want)
+		}
+	}
+}
+
+func TestATermMatchesAsOneWordAndAsTwo_K3(t *testing.T) {
+	list := []string{"the road map of this year is in the wiki", "our roadmaps are published every quarter", "a map of the road", "how to log in", "the login page"}
+	v := texts(t, "en", list...)
+	for query, want := range map[string][]string{"roadmap": {list[1], list[0]}, "Road maps?": {list[1], list[0], list[2]}, "road, map": {list[2], list[0]},
+		"login": {list[4], list[3]}, "log in": {list[4], list[3]}} {
+		if got := foundReading(t, v, query, ""); !slices.Equal(got, want) {
+			t.Errorf("%s: found %q, want %q", query, got, want)
+		}
+	}
+}
+
+func TestHiddenDocumentsJoinAndSplitNoWords_K3_INV17(t *testing.T) {
+	const visible, hidden = "the road map and the helpdesk", "roadmap help desk"
+	masked := texts(t, "en", visible, hidden).Restrict(new(search.AccessCache), search.Reader{
+		RuleOf: func(id string) (*kb.AccessRule, bool) { return map[string]*kb.AccessRule{hidden: {}}[id], true },
+		Allows: func(rule *kb.AccessRule) bool { return rule == nil }})
+	for _, query := range []string{"road map", "helpdesk"} {
+		got, want := find(t, masked, reading(words(query))), find(t, texts(t, "en", visible), reading(words(query)))
+		if len(got.Hits) != 1 || got.Hits[0].Score != want.Hits[0].Score || fmt.Sprint(got.Expansions, got.Weights) != fmt.Sprint(want.Expansions, want.Weights) {
+			t.Errorf("%s: %+v, and without the document %+v", query, got, want)
+		}
+	}
+}
+
+func TestVariantsOfLettersAndDigitsMatchEachOther_K3(t *testing.T) {
+	for _, variants := range [][]string{{"کوچک", "كوچك"}, {"علی", "علي", "على", "عـلي"}, {"مدرسة", "مدرسه"}, {"हिन्दी", "हिंदी"}, {"ज़रूर", "जरूर"}, {"हँसी", "हंसी"},
+		{"1403", "۱۴۰۳", "١٤٠٣", "१४०३", "๑๔๐๓", "১৪০৩"}} {
+		for _, language := range []string{"", "ar"} {
+			v := texts(t, language, variants...)
+			for _, query := range variants {
+				if got := found(t, v, query); len(got) != len(variants) || got[0] != query {
+					t.Errorf("%s in %q: found %q", query, language, got)
+				}
+				if marks := marksOf(variants[0], query, language); len(marks) != 1 {
+					t.Errorf("%s in %q marks %v of %s", query, language, marks, variants[0])
+				}
+			}
+		}
+	}
+}
+
+func TestOnlyASnapshotWithVariantsOfTheThirdReleaseIsRenewed_H3(t *testing.T) {
+	for text, want := range map[string]bool{"wheat école пшеница": false, "اتاق ۴۰۲": true} {
+		for _, third := range []bool{false, true} {
+			v, stored := texts(t, "", text), new(bytes.Buffer)
+			if third {
+				search.MarkThirdRelease(v)
+			}
+			if _, err := v.WriteTo(stored); err != nil {
+				t.Fatal(err)
+			}
+			x, err := search.Load(stored, search.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if x.Close(); x.View().HasLegacyTerms() != (want && third) {
+				t.Errorf("%s, third release %v: legacy %v", text, third, x.View().HasLegacyTerms())
 			}
 		}
 	}

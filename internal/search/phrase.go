@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/topk"
 )
 
 // TextReader reads the text of chunks, including their headings, for phrase matching. The results are
@@ -105,12 +106,16 @@ func (r *searchRun) findPhraseCandidates(list []phrase) phraseCandidates {
 	}
 	var out phraseCandidates
 	for _, f := range found {
-		c := candidate{chunk: f.chunk}
-		r.locate(&c)
-		out.chunks = append(out.chunks, f.chunk)
-		out.hits = append(out.hits, Hit{DocumentID: c.doc.id, Version: c.version, Attempt: c.doc.attempt, Ordinal: c.ordinal})
+		out.chunks, out.hits = append(out.chunks, f.chunk), append(out.hits, r.referenceTo(f.chunk))
 	}
 	return out
+}
+
+// referenceTo returns what [Query.Texts] needs to read a chunk.
+func (r *searchRun) referenceTo(chunk uint32) Hit {
+	c := candidate{chunk: chunk}
+	r.locate(&c)
+	return Hit{DocumentID: c.doc.id, Version: c.version, Attempt: c.doc.attempt, Ordinal: c.ordinal}
 }
 
 // withAll returns the chunks of segment i that have all the words.
@@ -187,4 +192,108 @@ func (t *wordTerm) chunksIn(seg, chunks int) bitmap {
 		}
 	}
 	return with
+}
+
+// The index has no positions, so an alternative of several words is verified in the texts of the chunks
+// that have all of them. If there are too many, those that were read stand for the others.
+const (
+	maxVerifiedTexts   = 128 // per phrase
+	maxVerifiedPhrases = 8   // per search
+	minVerifiedShare   = 0.1 // of the texts that were read, for the others to match at all
+)
+
+// verifiedPhrase has the allowed chunks with all words of a phrase, by segment.
+type verifiedPhrase struct {
+	matches, unread [][]occurrence
+	share           float32 // of the texts that were read and have the phrase
+}
+
+// verifyPhrases replaces the alternatives that have a phrase with alternatives that have chunks. Without
+// texts, the words of a phrase may be anywhere in a chunk.
+func (r *searchRun) verifyPhrases(ctx context.Context, alternatives []alternative) ([]alternative, error) {
+	for i, a := range alternatives { // not over those that it appends
+		if a.phrase == "" || r.query.Texts == nil {
+			continue
+		}
+		p, known := r.verified[a.phrase]
+		if !known && len(r.verified) < maxVerifiedPhrases {
+			var err error
+			if p, err = r.verifyPhrase(ctx, a); err != nil {
+				return nil, err
+			}
+		}
+		if alternatives[i].chunks = p.matches; p.unread != nil && p.share >= minVerifiedShare {
+			alternatives = append(alternatives, alternative{share: a.share * p.share, chunks: p.unread})
+		}
+	}
+	return alternatives, nil
+}
+
+// verifyPhrase reads the chunks in which the words of a phrase are most frequent.
+func (r *searchRun) verifyPhrase(ctx context.Context, a alternative) (p verifiedPhrase, err error) {
+	found := r.chunksWithAll(a.words)
+	if p.matches = make([][]occurrence, len(r.view.segs)); len(found) == 0 {
+		return p, nil
+	}
+	top := topk.New(maxVerifiedTexts, func(x, y occurrence) int {
+		if x.freq != y.freq {
+			return cmp.Compare(y.freq, x.freq)
+		}
+		return r.view.compareChunks(x.chunk, y.chunk)
+	})
+	for _, o := range found {
+		top.Add(o)
+	}
+	read, hits := top.Sorted(), []Hit(nil)
+	for _, o := range read {
+		hits = append(hits, r.referenceTo(o.chunk))
+	}
+	texts, err := r.query.Texts(ctx, hits)
+	if err != nil || texts == nil {
+		return verifiedPhrase{}, err
+	}
+	term, matches := analysis.Words(a.phrase), make(map[uint32]bool, len(read))
+	for i, o := range read {
+		s := r.view.segmentOf(o.chunk)
+		title := s.seg.docs[s.seg.docOf(o.chunk-s.base)].title
+		if matches[o.chunk] = r.containsTerm(texts[i], term) || r.containsTerm(title, term); matches[o.chunk] {
+			p.share += 1 / float32(len(read))
+		}
+	}
+	if len(found) > len(read) {
+		p.unread = make([][]occurrence, len(r.view.segs))
+	}
+	for _, o := range found {
+		seg := r.view.segmentAt(o.chunk)
+		local := occurrence{chunk: o.chunk - r.view.segs[seg].base, freq: o.freq}
+		if match, wasRead := matches[o.chunk]; match {
+			p.matches[seg] = append(p.matches[seg], local)
+		} else if !wasRead {
+			p.unread[seg] = append(p.unread[seg], local)
+		}
+	}
+	put(&r.verified, a.phrase, p)
+	return p, nil
+}
+
+// chunksWithAll returns the allowed chunks that contain all words, numbered within the view and in order.
+func (r *searchRun) chunksWithAll(words [][]string) (found []occurrence) {
+	for i := range r.view.segs {
+		s := &r.view.segs[i]
+		for _, o := range s.seg.terms.match(words) {
+			if r.isAllowed(i, o.chunk) {
+				found = append(found, occurrence{chunk: s.base + o.chunk, freq: o.freq})
+			}
+		}
+	}
+	return found
+}
+
+func (r *searchRun) containsTerm(text string, term []analysis.Word) bool {
+	for words := analysis.Words(text); len(words) > 0; words = words[1:] {
+		if r.startsWith(words, term) {
+			return true
+		}
+	}
+	return false
 }

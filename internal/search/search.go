@@ -43,6 +43,7 @@ type searchRun struct {
 	external map[uint32]neighbor // cosines from the external vector store; nil: it was not queried
 	found    []candidate
 
+	verified       map[string]verifiedPhrase // by the phrase of an alternative
 	cachedStemmers []analysis.Stemmer
 	rows           rowMatcher
 	sole           soleMatch
@@ -94,7 +95,9 @@ func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
 		return err
 	}
 	step(&plan.FilterTime)
-	r.prepareTerms()
+	if err := r.prepareTerms(ctx); err != nil {
+		return err
+	}
 	step(&plan.AnalyzeTime)
 	r.words = v.scoreWords(r.terms, sums, r.averageLength())
 	words, err := r.searchKeywords(ctx)

@@ -115,7 +115,7 @@ func TestAlternativesAddTheChunksThatLackTheWord_K3(t *testing.T) {
 				others = append(others, d.list(at))
 			}
 		}
-		(&searchRun{view: v}).addAlternatives(&word, []alternative{{[][]string{terms}, compoundShare}})
+		(&searchRun{view: v}).addAlternatives(&word, []alternative{{words: [][]string{terms}, share: compoundShare}})
 		for _, l := range word.lists {
 			if l.seg == 0 && l.share == compoundShare {
 				added = append(added, l.list)

@@ -29,9 +29,10 @@ const (
 const (
 	hasPages = 1
 	hasNames = 2 // the name index follows the terms
-	// hasSpellings marks the terms of the current analyzer, which only adds to those of the second.
+	// hasSpellings marks the terms of the third analyzer, which only adds to those of the second.
 	// So the second release can use such a snapshot. It ignores the flag, and drops it when it saves.
 	hasSpellings = 4
+	hasVariants  = 8 // likewise for the analyzer that followed the third
 
 	lacksLow   = 1 << 31
 	hasCodes   = 1 << 30 // the codes follow the planes
@@ -114,14 +115,14 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 
 // encoder writes values and remembers the first error. If dry is set, it only counts bytes.
 type encoder struct {
-	w       io.Writer
-	n       int64
-	err     error
-	dry     bool
-	legacy  bool // write the format of the first release
-	current bool // the terms are those of the current analyzer
-	digests bool // omit the vectors that are stored elsewhere
-	scratch [4096]byte
+	w        io.Writer
+	n        int64
+	err      error
+	dry      bool
+	legacy   bool // write the format of the first release
+	analyzer analyzerVersion
+	digests  bool // omit the vectors that are stored elsewhere
+	scratch  [4096]byte
 }
 
 func (e *encoder) raw(p []byte) {
@@ -171,7 +172,7 @@ func (e *encoder) ascending(x []uint32) {
 }
 
 func (e *encoder) view(v *View) {
-	e.legacy, e.current = v.analyzer == analyzerFirst, v.analyzer == analyzerCurrent
+	e.legacy, e.analyzer = v.analyzer == analyzerFirst, v.analyzer
 	e.u64(v.revision)
 	e.u32(uint32(len(v.segs)))
 	for i := range v.segs {
@@ -192,7 +193,8 @@ func (e *encoder) segment(v *segView) {
 		}
 	}
 	e.u32s(s.docStart[1:])
-	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.legacy, hasNames) | flagIf(e.current, hasSpellings)))
+	e.u8(uint8(flagIf(s.pages != nil, hasPages) | flagIf(!e.legacy, hasNames) |
+		flagIf(e.analyzer <= analyzerThird, hasSpellings) | flagIf(e.analyzer == analyzerCurrent, hasVariants)))
 	e.u32s(s.pages)
 	for _, n := range s.lengths {
 		e.raw(binary.LittleEndian.AppendUint16(e.scratch[:0], n))

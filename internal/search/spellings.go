@@ -110,6 +110,17 @@ func (r *searchRun) hindiInflections(word string) []string {
 	return slices.DeleteFunc(analysis.HindiInflections(word), func(term string) bool { return !r.view.hasTerm(term) })
 }
 
+// hasVisibleTerm reports whether a chunk that the search may return contains a term.
+func (r *searchRun) hasVisibleTerm(term string) bool {
+	for i := range r.view.segs {
+		d := &r.view.segs[i].seg.terms
+		if at, ok := d.find(term); ok && r.isVisible(i, d.list(at)) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasTerm reports whether any segment has a term, visible or not.
 func (v *View) hasTerm(term string) bool {
 	for i := range v.segs {

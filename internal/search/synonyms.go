@@ -17,7 +17,7 @@ type Synonyms struct {
 // synonymSource is a term that triggers a rule.
 type synonymSource struct {
 	text    string
-	words   []string
+	words   []analysis.Word
 	targets []string
 }
 
@@ -32,8 +32,8 @@ func NewSynonyms(rules []settings.SynonymRule) *Synonyms {
 	s := &Synonyms{byInitial: make(map[string][]synonymSource)}
 	for _, rule := range rules {
 		for _, text := range rule.From {
-			if words := analysis.WordSequence(text); len(words) > 0 {
-				key := initialOf(words[0])
+			if words := analysis.Words(text); len(words) > 0 {
+				key := initialOf(words[0].Text)
 				s.byInitial[key] = append(s.byInitial[key], synonymSource{text, words, rule.To})
 			}
 		}
@@ -51,15 +51,14 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 		return nil
 	}
 	_, text := analysis.CutQuotes(analysis.Truncate(r.query.Corrections.ForHighlights(r.query.Text)))
-	typed, words := analysis.NewPhraseText(text), analysis.WordSequence(text)
+	words := analysis.Words(text)
 	out, seen, count := make(map[string][]alternative), make(map[[2]string]bool), 0
 	for i, word := range words {
-		for _, source := range r.query.Synonyms.byInitial[initialOf(word)] {
-			end := i + len(source.words)
-			if end > len(words) || !slices.EqualFunc(words[i:end], source.words, r.isSameWord) {
+		for _, source := range r.query.Synonyms.byInitial[initialOf(word.Text)] {
+			if !r.startsWith(words[i:], source.words) {
 				continue
 			}
-			span := text[typed.Words[i].In.Start:typed.Words[end-1].In.End]
+			span := text[word.In.Start:words[i+len(source.words)-1].In.End]
 			for _, target := range source.targets {
 				if pair := [2]string{span, target}; target != source.text && !seen[pair] && count < maxSynonymsPerQuery {
 					seen[pair], count = true, count+1
@@ -79,6 +78,9 @@ func (r *searchRun) addSynonym(to map[string][]alternative, span, target string)
 		words = all // stop words count, as in "sign in"; dense scripts need their bigrams instead
 	}
 	a := alternative{share: synonymShare}
+	if sequence := analysis.Words(target); len(sequence) > 1 || len(sequence) == 1 && sequence[0].Prefix+sequence[0].Suffix != "" {
+		a.phrase = target
+	}
 	for _, w := range words {
 		if w.Derived == 0 && !w.Joint && (!w.Part || w.Stem) {
 			a.words = append(a.words, analysis.TermsOfForms(w.Forms))
@@ -87,6 +89,13 @@ func (r *searchRun) addSynonym(to map[string][]alternative, span, target string)
 	for _, w := range analysis.AnalyzeQuery(span, nil) {
 		to[w.Word] = append(to[w.Word], a)
 	}
+}
+
+// startsWith reports whether some words begin with those of a term, in any inflection.
+func (r *searchRun) startsWith(words, term []analysis.Word) bool {
+	return len(words) >= len(term) && slices.EqualFunc(words[:len(term)], term, func(w, t analysis.Word) bool {
+		return w.HasSymbolsOf(t) && r.isSameWord(w.Text, t.Text)
+	})
 }
 
 // isSameWord reports whether two words are equal or have the same stem, or the first is the plural

@@ -31,7 +31,7 @@ type Spellings struct {
 // return. It skips common words, numbers, codes, acronyms, quoted phrases and scripts without spaces.
 // The selection, which may be nil, is for [Query.Selection].
 //
-// The only error is ctx's.
+// Its errors are ctx's and those of [Query.Texts].
 func (v *View) CheckSpelling(ctx context.Context, q Query) (Spellings, *Selection, error) {
 	text := analysis.Truncate(q.Text)
 	suspects := slices.DeleteFunc(analysis.PlainWords(text), func(w analysis.Range) bool { return q.isCommonWord(strings.ToLower(text[w.Start:w.End])) })
@@ -42,10 +42,11 @@ func (v *View) CheckSpelling(ctx context.Context, q Query) (Spellings, *Selectio
 	if err := r.selectChunks(ctx); err != nil {
 		return Spellings{}, nil, err
 	}
-	return r.checkWords(text, suspects), &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}, nil
+	out, err := r.checkWords(ctx, text, suspects)
+	return out, &Selection{view: v, allowed: r.allowed, chunks: r.result.Plan.Chunks, count: r.result.Plan.Allowed}, err
 }
 
-func (r *searchRun) checkWords(text string, suspects []analysis.Range) (out Spellings) {
+func (r *searchRun) checkWords(ctx context.Context, text string, suspects []analysis.Range) (out Spellings, err error) {
 	seen := make(map[string]bool)
 	var synonyms map[string][]alternative
 	for _, w := range suspects {
@@ -73,7 +74,9 @@ func (r *searchRun) checkWords(text string, suspects []analysis.Range) (out Spel
 		if documents > 0 {
 			proposal = r.usualSpelling(word)
 			put(&out.Documents, typed, documents)
-		} else if proposal, known = r.proposeFor(word); known {
+		} else if proposal, known, err = r.proposeFor(ctx, word); err != nil {
+			return out, err
+		} else if known {
 			continue
 		}
 		put(proposals, typed, analysis.WithCaseOf(typed, proposal))
@@ -81,7 +84,7 @@ func (r *searchRun) checkWords(text string, suspects []analysis.Range) (out Spel
 			put(&out.Documents, (*proposals)[typed], r.countSpelling(proposal, maxRareDocuments*usualSpellingRatio))
 		}
 	}
-	return out
+	return out, nil
 }
 
 // put adds an entry to a map, which it makes if needed.
@@ -95,15 +98,16 @@ func put[V any](m *map[string]V, key string, value V) {
 func lowerCase(word string) string { return string(analysis.Normalize(nil, word)) }
 
 // proposeFor returns the correction of a word that no visible document spells that way, unless one matches it anyway.
-func (r *searchRun) proposeFor(word string) (proposal string, known bool) {
+func (r *searchRun) proposeFor(ctx context.Context, word string) (proposal string, known bool, err error) {
 	t := &r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0]
 	if r.isKnown(t) {
-		return "", true
+		return "", true, nil
 	}
-	if r.addAlternatives(t, r.alternativesOf(t, nil)); r.isKnown(t) {
-		return "", true
+	alternatives, err := r.verifyPhrases(ctx, r.alternativesOf(t, nil))
+	if r.addAlternatives(t, alternatives); err != nil || r.isKnown(t) {
+		return "", true, err
 	}
-	return r.closestWord(t), false
+	return r.closestWord(t), false, nil
 }
 
 // usualSpelling returns the word of the most visible documents that is one typo from word, or "".

@@ -27,6 +27,7 @@ type analyzerVersion uint8
 
 const (
 	analyzerCurrent analyzerVersion = iota
+	analyzerThird                   // no folded forms of digits and of Arabic and Indic letters
 	analyzerSecond                  // no spellings, table rows, or derived forms of numbers
 	analyzerFirst                   // of the first release, with its own snapshot version
 )

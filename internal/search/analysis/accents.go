@@ -10,12 +10,13 @@ import (
 
 // letterFolder replaces letters that Unicode does not decompose with their usual ASCII spelling.
 var letterFolder = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th",
-	"ħ", "h", "ŧ", "t", "ı", "i", "ŋ", "n")
+	"ħ", "h", "ŧ", "t", "ı", "i", "ŋ", "n", halfNa, "ं")
 
 // umlautExpander replaces umlauts with their two-letter ASCII spelling.
 var umlautExpander = strings.NewReplacer("ä", "ae", "ö", "oe", "ü", "ue", "ø", "oe", "å", "aa")
 
-// StripAccents returns a lower-case word without its accents.
+// StripAccents returns a lower-case word without its accents, and with the letters and digits of
+// [foldLetter] in place of their variants.
 func StripAccents(word string) string {
 	if IsASCII(word) {
 		return word
@@ -59,8 +60,12 @@ func decomposeAndStrip(word string) string {
 		if isAccent(r) && (r != '\u0306' || !unicode.Is(unicode.Cyrillic, base)) { // й and и are distinct letters
 			continue
 		}
-		base = r
-		b.WriteRune(r)
+		if base = r; r >= firstVariant {
+			r = foldLetter(r)
+		}
+		if r >= 0 {
+			b.WriteRune(r)
+		}
 	}
 	return letterFolder.Replace(norm.NFC.String(b.String()))
 }

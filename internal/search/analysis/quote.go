@@ -135,13 +135,3 @@ func (s *PhraseText) Find(phrase string) []Range {
 	}
 	return out
 }
-
-// WordSequence returns the words of a text in order, in lower case and without accents.
-func WordSequence(text string) []string {
-	p := NewPhraseText(text)
-	words := make([]string, len(p.Words))
-	for i, w := range p.Words {
-		words[i] = p.Text[w.at:w.end]
-	}
-	return words
-}

@@ -16,6 +16,15 @@ func IsStopWord(word string) bool {
 	return false
 }
 
+// IsParticle reports whether a stop word may end a compound: login, backup.
+func IsParticle(word string) bool {
+	switch word {
+	case "in", "on", "up", "out", "off", "over":
+		return true
+	}
+	return false
+}
+
 // IsQuestionWord reports whether word is an interrogative in a language other than English.
 // Documents seldom contain these, so they would count as the rarest words of a query.
 // Interrogatives that are common words or names in other languages are omitted.

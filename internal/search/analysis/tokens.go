@@ -32,7 +32,7 @@ const (
 	DerivedJoined                           // 16 GB as 16gb
 	DerivedPart                             // a part of a closed compound in a query
 	DerivedCorrection                       // the correction of a query word that no document has, but that may be right
-	DerivedVariant                          // the usual spelling of a query word that few documents have
+	DerivedVariant                          // another spelling of query words: the usual one of a rare word, or two words as one
 )
 
 const (
@@ -86,7 +86,7 @@ func classOf(r rune) runeClass {
 		return asciiClass[r]
 	case IsInvisible(r):
 		return classSkip
-	case r >= 0x0E00 && unicode.IsOneOf(denseScripts, r):
+	case r >= 0x0E00 && unicode.IsOneOf(denseScripts, r) && !unicode.IsDigit(r):
 		return classDense
 	case unicode.IsLetter(r) || unicode.IsMark(r):
 		return classWord

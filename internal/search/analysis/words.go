@@ -1,0 +1,53 @@
+package analysis
+
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// Word is a word of a text with the symbols that belong to it, as in C++ or .NET.
+type Word struct {
+	Text           string // in lower case and without accents
+	Prefix, Suffix string
+	In             Range // with the symbols
+}
+
+// Words returns the words of a text in order.
+func Words(text string) []Word {
+	p := NewPhraseText(text)
+	words := make([]Word, len(p.Words))
+	for i, w := range p.Words {
+		prefix, suffix := symbolsBefore(text[:w.In.Start]), symbolsAfter(text[w.In.End:])
+		words[i] = Word{p.Text[w.at:w.end], prefix, suffix, Range{w.In.Start - len(prefix), w.In.End + len(suffix)}}
+	}
+	return words
+}
+
+// symbolsBefore returns the symbol at the end of text, unless it continues a word or an ellipsis.
+func symbolsBefore(text string) string {
+	rest := strings.TrimRight(text, ".#@$")
+	if last, _ := utf8.DecodeLastRuneInString(rest); len(text)-len(rest) != 1 || isWord(last) {
+		return ""
+	}
+	return text[len(rest):]
+}
+
+// symbolsAfter returns the symbols at the start of text, unless they join two words. C++17 is no such case.
+func symbolsAfter(text string) string {
+	if strings.HasPrefix(text, "++") {
+		return "++"
+	}
+	if text == "" || strings.IndexByte("+#*%-", text[0]) < 0 {
+		return ""
+	}
+	if next, _ := utf8.DecodeRuneInString(text[1:]); isWord(next) {
+		return ""
+	}
+	return text[:1]
+}
+
+// HasSymbolsOf reports whether w has the symbols of term, and no other one that makes it another name.
+func (w Word) HasSymbolsOf(term Word) bool {
+	return (w.Prefix == term.Prefix || term.Prefix == "" && w.Prefix != ".") &&
+		(w.Suffix == term.Suffix || term.Suffix == "" && !strings.ContainsAny(w.Suffix, "+#"))
+}

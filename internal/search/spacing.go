@@ -1,0 +1,121 @@
+package search
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/search/analysis"
+)
+
+// A term is written as one word or as two: helpdesk, help desk. The query is expanded with the other
+// spelling, if the documents have it.
+
+const (
+	// maxSplitChunks is the frequency up to which a word is also searched as two. Matches of a more
+	// frequent word would outrank them anyway.
+	maxSplitChunks = 32
+	// maxJoinedChunks limits the texts that are read for two query words that also occur as one.
+	maxJoinedChunks = 32
+	minHalfBytes    = analysis.MinSpellingBytes
+)
+
+// isSecondHalf reports whether a word may end a term that is written both ways.
+func isSecondHalf(word string) bool {
+	return analysis.IsParticle(word) || len(word) >= minHalfBytes && !analysis.IsStopWord(word)
+}
+
+func (r *searchRun) termsOf(word string) []string {
+	return analysis.TermsOfForms(r.plainTerm(analysis.QueryTerm{Word: word}).Forms)
+}
+
+// splitAlternatives returns the ways to write a query word as two words of visible documents.
+func (r *searchRun) splitAlternatives(t *wordTerm) (out []alternative) {
+	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks {
+		return nil
+	}
+	for at := minHalfBytes; at < len(t.Word); at++ {
+		first, second := t.Word[:at], t.Word[at:]
+		if !utf8.RuneStart(second[0]) || !isSecondHalf(second) || analysis.IsStopWord(first) || r.countSpelling(first, 1) == 0 {
+			continue
+		}
+		if terms := r.termsOf(second); slices.ContainsFunc(terms, r.hasVisibleTerm) {
+			out = append(out, alternative{words: [][]string{r.termsOf(first), terms}, share: splitShare, phrase: first + " " + second})
+		}
+	}
+	return out
+}
+
+// joinedWord is two adjacent words of the query that visible documents have as one.
+type joinedWord struct {
+	first, second string
+	term          analysis.QueryTerm
+}
+
+// joinedWords returns those of a query that has a number of distinct words. A long query has enough other words.
+func (r *searchRun) joinedWords(words int) (out []joinedWord) {
+	if words > shortQueryWords {
+		return nil
+	}
+	first := ""
+	for field := range strings.FieldsSeq(analysis.Truncate(r.query.Text)) {
+		second := strings.ToLower(strings.TrimRight(field, ".,:;?!)"))
+		if len(out) < maxVerifiedPhrases && len(first) >= minHalfBytes && isSecondHalf(second) && !analysis.IsStopWord(first) && r.mayHaveJoined(first, second) {
+			term := r.plainTerm(analysis.QueryTerm{Word: first + second, Whole: true, Derived: analysis.DerivedVariant})
+			if r.inCorpus(term.Word) || slices.ContainsFunc(analysis.TermsOfForms(term.Forms), r.hasVisibleTerm) {
+				out = append(out, joinedWord{first, second, term})
+			}
+		}
+		if first = strings.TrimLeft(second, "("); len(second) < len(field) {
+			first = "" // punctuation follows
+		}
+	}
+	return out
+}
+
+// mayHaveJoined is a quick test that most pairs of words fail. It ignores an ending of the second word.
+func (r *searchRun) mayHaveJoined(first, second string) bool {
+	const ending = 2
+	prefix := string(analysis.MarkSpelling) + first + second[:min(len(second), max(minHalfBytes, len(second)-ending))]
+	for i := range r.view.segs {
+		d := &r.view.segs[i].seg.terms
+		if at := d.search(prefix); at < d.len() && len(d.term(at)) >= len(prefix) && string(d.term(at)[:len(prefix)]) == prefix {
+			return true
+		}
+	}
+	return r.inCorpus(first + second)
+}
+
+// inCorpus reports whether any of the indexes that are searched together has a query word.
+func (r *searchRun) inCorpus(word string) bool {
+	return r.query.Corpus != nil && r.query.Corpus.Frequencies[word] > 0
+}
+
+// joinedAlternatives returns the joined words of which a query word is a half.
+func joinedAlternatives(joined []joinedWord, word string) (out []alternative) {
+	for _, j := range joined {
+		if j.first == word || j.second == word {
+			out = append(out, alternative{words: [][]string{analysis.TermsOfForms(j.term.Forms)}, share: joinedShare})
+		}
+	}
+	return out
+}
+
+// addJoinedTerms appends a term for each joined word, which matches both spellings. It lifts them above
+// the chunks that have the two words apart, if few texts must be read to tell which those are.
+func (r *searchRun) addJoinedTerms(ctx context.Context, terms []wordTerm, joined []joinedWord) ([]wordTerm, error) {
+	for _, j := range joined {
+		apart := alternative{words: [][]string{r.termsOf(j.first), r.termsOf(j.second)}, share: joinedShare, phrase: j.first + " " + j.second}
+		if hasWord(terms, j.term.Word) || len(r.chunksWithAll(apart.words)) > maxJoinedChunks {
+			continue
+		}
+		alternatives, err := r.verifyPhrases(ctx, []alternative{apart})
+		if err != nil {
+			return nil, err
+		}
+		terms = append(terms, r.view.lookUp([]analysis.QueryTerm{j.term})...)
+		r.addAlternatives(&terms[len(terms)-1], alternatives)
+	}
+	return terms, nil
+}
