@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/text/collate"
+	"golang.org/x/text/language"
+
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/filter"
@@ -57,6 +60,7 @@ func sortKeyOf(text string, typ kb.ValueType) sortKey {
 type documentOrder struct {
 	value      func(*kb.Document) (string, kb.ValueType)
 	descending bool
+	collator   *collate.Collator // not safe for concurrent use
 }
 
 func timeValue(t time.Time) (string, kb.ValueType) { return kb.TimeText(t), kb.ValueTime }
@@ -84,7 +88,7 @@ func parseOrder(r *granaryv1.ListDocumentsRequest) (o documentOrder, err error) 
 		field = strings.TrimSuffix(field, " asc")
 	}
 	field = strings.TrimSpace(field)
-	o = documentOrder{value: sortFields[field], descending: descending}
+	o = documentOrder{value: sortFields[field], descending: descending, collator: collate.New(language.Und)}
 	if key, ok := filter.MetadataKey(field); ok {
 		o.value = func(d *kb.Document) (string, kb.ValueType) { return d.Metadata[key], d.Types[key] }
 	}
@@ -95,14 +99,17 @@ func parseOrder(r *granaryv1.ListDocumentsRequest) (o documentOrder, err error) 
 	return o, nil
 }
 
-// compare puts numbers before texts and missing values last, in both directions.
+// compare puts numbers before texts and missing values last, in both directions. Texts are in
+// the order of the Unicode Collation Algorithm.
 func (o documentOrder) compare(a, b sortKey) int {
 	if a.class != b.class {
 		return cmp.Compare(a.class, b.class)
 	}
-	order := strings.Compare(a.text, b.text)
+	var order int
 	if a.class == sortNumber {
 		order = a.number.Compare(b.number)
+	} else if a.text != b.text {
+		order = o.collator.CompareString(a.text, b.text)
 	}
 	if order = cmp.Or(order, cmp.Compare(a.created, b.created)); o.descending {
 		return -order

@@ -253,3 +253,14 @@ func BenchmarkL5_Browse(b *testing.B) {
 	measure("suggest-filtered", 1, func(i int) { v.Suggest(typed(i), team, 8) })
 	b.Logf("the index grew from %d to %d MB", before>>20, v.Stats().Bytes>>20)
 }
+
+func TestValuesWithEqualCountsSortByUnicodeCollation_L5(t *testing.T) {
+	var docs []search.SegmentDoc
+	for _, city := range []string{"Zürich", "Évora", "essen", "Faro"} {
+		docs = append(docs, search.SegmentDoc{ID: city, Metadata: map[string]string{"city": city}})
+	}
+	got := indexOf(t, docs...).Facets(search.FacetQuery{Fields: facetFields("metadata.city"), MaxValues: 3}).Facets[0].Values
+	if fmt.Sprint(got) != "[{essen 1} {Évora 1} {Faro 1}]" {
+		t.Errorf("got %v", got)
+	}
+}

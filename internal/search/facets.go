@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/collate"
+	"golang.org/x/text/language"
+
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/filter"
@@ -141,8 +144,12 @@ func countFacet(selections []selection, f filter.Field, q *FacetQuery) Facet {
 }
 
 func mostFrequent(counts map[string]int, limit int) []FacetValue {
+	collator := collate.New(language.Und)
 	top := topk.New(limit, func(a, b FacetValue) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Value, b.Value))
+		if a.Count != b.Count {
+			return cmp.Compare(b.Count, a.Count)
+		}
+		return cmp.Or(collator.CompareString(a.Value, b.Value), strings.Compare(a.Value, b.Value))
 	})
 	for value, n := range counts {
 		top.Add(FacetValue{value, n})
