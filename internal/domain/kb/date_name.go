@@ -1,18 +1,21 @@
 package kb
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // DateInName returns the latest date in a file name or title, such as 2025, 2025-03-14, 20250314,
-// 14.03.2025, "March 2025" or "Q1 2025". A period counts as its first day. It returns zero if there is none.
+// 14.03.2025, "14 mars 2025" or "Q1 2025". A period counts as its first day. It returns zero if there is
+// none. A date that does not exist or has two readings, such as 03-04-2025, is none, and not its year.
 // It runs for every hit of a search, for which a regular expression is too slow.
 func DateInName(name string) (latest time.Time) {
 	for i := 0; i < len(name); i++ {
 		digits := leadingRun(name[i:], isASCIIDigit)
-		if (len(digits) == 4 || len(digits) == 8) && (digits[:2] == "19" || digits[:2] == "20") {
+		if len(digits) >= 4 {
 			if t := dateAround(name[:i], digits, name[i+len(digits):]); t.After(latest) {
 				latest = t
 			}
@@ -22,81 +25,178 @@ func DateInName(name string) (latest time.Time) {
 	return latest
 }
 
-// dateAround reads the date whose year starts digits. It returns zero if they are part of a code.
+// dayOfYear is what stands next to a year.
+type dayOfYear struct {
+	month, day int
+	parts      int // 0: nothing; 1: a month or a quarter; 2: a month and a day, which may be invalid
+}
+
+func firstOf(month int) dayOfYear {
+	if month < 1 || month > 12 {
+		return dayOfYear{}
+	}
+	return dayOfYear{month, 1, 1}
+}
+
+// eitherOrder reads two numbers as a day and a month. The result is invalid if their order matters.
+func eitherOrder(a, b int) dayOfYear {
+	if a != b && max(a, b) <= 12 {
+		return dayOfYear{parts: 2}
+	}
+	return dayOfYear{min(a, b), max(a, b), 2}
+}
+
+// in returns the date in a year, or zero if it does not exist.
+func (d dayOfYear) in(year string) time.Time {
+	if d.parts == 0 {
+		d = firstOf(1)
+	}
+	t := time.Date(numberOf(year), time.Month(d.month), d.day, 0, 0, 0, 0, time.UTC)
+	if !isYear(year) || int(t.Month()) != d.month || t.Day() != d.day {
+		return time.Time{}
+	}
+	return t
+}
+
+func isYear(digits string) bool {
+	return len(digits) == 4 && (digits[:2] == "19" || digits[:2] == "20")
+}
+
+// dateAround reads the date whose year is in digits. It returns zero if they are part of a code.
 func dateAround(before, digits, after string) time.Time {
 	prefix, suffix := trailingRun(before, isASCIILetter), leadingRun(after, isASCIILetter)
-	if prefix != "" && !strings.EqualFold(prefix, "fy") && monthNamed(prefix) == 0 ||
-		suffix != "" && !strings.EqualFold(suffix, "q") && !strings.EqualFold(suffix, "t") {
+	if len(digits) == 4 && !isYear(digits) || prefix != "" && !strings.EqualFold(prefix, "fy") && monthNamed(prefix, true) == 0 ||
+		suffix != "" && !strings.EqualFold(suffix, "q") && !strings.EqualFold(suffix, "t") && monthNamed(suffix, true) == 0 {
 		return time.Time{}
 	}
-	year := numberOf(digits[:4])
-	month, day := monthAndDayAfter(after)
-	if len(digits) == 8 {
-		month, day = numberOf(digits[4:6]), numberOf(digits[6:])
-	} else if month == 0 {
-		month, day = monthAndDayBefore(before)
+	if len(digits) > 4 {
+		return compactDate(digits)
 	}
-	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
-	switch {
-	case int(t.Month()) == month && t.Day() == day:
-		return t
-	case len(digits) == 8:
-		return time.Time{}
+	next := dayAfterYear(after)
+	previous, certain := dayBeforeYear(before)
+	if certain || previous.parts > next.parts {
+		return previous.in(digits)
 	}
-	return time.Date(year, time.January, 1, 0, 0, 0, 0, time.UTC)
+	return next.in(digits)
 }
 
-// monthAndDayAfter reads "-03-14", "-03" or "-Q1". The month is 0 if there is none.
-func monthAndDayAfter(s string) (month, day int) {
+// compactDate reads 20250314, which a time may follow, or 14032025.
+func compactDate(digits string) time.Time {
+	switch n := len(digits); {
+	case n == 8, (n == 12 || n == 14 || n == 17) && digits[8:10] < "24" && digits[10:12] < "60":
+		if t := (dayOfYear{numberOf(digits[4:6]), numberOf(digits[6:8]), 2}).in(digits[:4]); !t.IsZero() || n > 8 {
+			return t
+		}
+		return eitherOrder(numberOf(digits[:2]), numberOf(digits[2:4])).in(digits[4:])
+	}
+	return time.Time{}
+}
+
+// separators may stand between the parts of a date.
+const separators = "-_./ "
+
+// dayAfterYear reads "-03-14", "-3-4", "-03", "-Mar-14", "-Q1" or "年3月14日".
+func dayAfterYear(s string) dayOfYear {
+	next := func(in func(byte) bool) (separator, run string) {
+		if s != "" && strings.IndexByte(separators, s[0]) >= 0 {
+			separator, s = s[:1], s[1:]
+		}
+		run = leadingRun(s, in)
+		s = s[len(run):]
+		return separator, run
+	}
+	if strings.HasPrefix(s, "年") || strings.HasPrefix(s, "년") {
+		s = s[len("年"):]
+		_, month := next(isASCIIDigit)
+		if !strings.HasPrefix(s, "月") && !strings.HasPrefix(s, "월") {
+			return dayOfYear{}
+		}
+		s = s[len("月"):]
+		if _, day := next(isASCIIDigit); strings.HasPrefix(s, "日") || strings.HasPrefix(s, "号") || strings.HasPrefix(s, "일") {
+			return dayOfYear{numberOf(month), numberOf(day), 2}
+		}
+		return firstOf(numberOf(month))
+	}
 	if q := strings.TrimLeft(s, "-_ "); len(q) > 1 && q[0]|' ' == 'q' {
-		return 3*numberOf(leadingRun(q[1:], isASCIIDigit)) - 2, 1
+		return firstOf(3*numberOf(leadingRun(q[1:], isASCIIDigit)) - 2)
 	}
-	next := func() int {
-		if len(s) < 3 || !strings.ContainsAny(s[:1], "-_./") || len(leadingRun(s[1:], isASCIIDigit)) != 2 {
-			return 0
+	first, month := next(isASCIIDigit)
+	if month == "" {
+		word := leadingRun(s, isLetterByte)
+		s = s[len(word):]
+		if _, day := next(isASCIIDigit); isDay(day) && monthNamed(word, true) > 0 {
+			return dayOfYear{monthNamed(word, true), numberOf(day), 2}
+		} else if first == " " { // 2025 may be better
+			return dayOfYear{}
 		}
-		n := numberOf(s[1:3])
-		s = s[3:]
-		return n
+		return firstOf(monthNamed(word, false))
 	}
-	month = next()
-	return month, max(1, next())
+	second, day := next(isASCIIDigit)
+	spaced := first == " " || second == " "
+	switch {
+	case isDay(month) && isDay(day) && (!spaced || first == second && len(month+day) == 4) && (len(month+day) == 4 || first == second):
+		return dayOfYear{numberOf(month), numberOf(day), 2}
+	case len(month) == 2 && first != " ":
+		return firstOf(numberOf(month))
+	}
+	return dayOfYear{}
 }
 
-// monthAndDayBefore reads "14.03.", "14 March", "March 14,", "March" or "Q1". The month is 0 if there is none.
-func monthAndDayBefore(s string) (month, day int) {
-	previous := func(in func(byte) bool) string {
-		s = strings.TrimRight(s, "-_., ")
-		run := trailingRun(s, in)
-		s = s[:len(s)-len(run)]
-		return run
+// dayBeforeYear reads "14.03.", "14-03-", "03-", "14 March", "14 de marzo de", "March 14th,", "March" or "Q1".
+// certain means that whatever follows the year is not its month.
+func dayBeforeYear(s string) (d dayOfYear, certain bool) {
+	previous := func(in func(byte) bool) (run, separator string) {
+		rest := strings.TrimRight(s, separators+",")
+		run, separator = trailingRun(rest, in), s[len(rest):]
+		if run != "" {
+			s = rest[:len(rest)-len(run)]
+		}
+		return run, separator
 	}
-	n := numberOf(previous(isASCIIDigit))
-	if strings.HasSuffix(s, ".") && trailingRun(s[:len(s)-1], isASCIIDigit) != "" {
-		return n, numberOf(previous(isASCIIDigit))
+	skip := func(words ...string) {
+		whole := s
+		if word, _ := previous(isLetterByte); !slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, word) }) {
+			s = whole
+		}
 	}
-	word := previous(isASCIILetter)
+	skip("de", "del", "st", "nd", "rd", "th")
+	last, second := previous(isASCIIDigit)
+	if first, separator := previous(isASCIIDigit); first != "" {
+		if !isDay(first) || !isDay(last) || separator != second || second == " " && len(first+last) < 4 {
+			return dayOfYear{}, false
+		}
+		if d = eitherOrder(numberOf(first), numberOf(last)); second[0] == '.' && numberOf(last) <= 12 {
+			d = dayOfYear{numberOf(last), numberOf(first), 2}
+		}
+		year, _ := previous(isASCIIDigit) // 2024-01-15-2025-03-14
+		return d, len(first+last) == 4 && !isYear(year)
+	}
+	word, _ := previous(isLetterByte)
 	if strings.EqualFold(word, "q") {
-		return 3*n - 2, 1
+		return firstOf(3*numberOf(last) - 2), false
 	}
-	if n == 0 {
-		n = numberOf(previous(isASCIIDigit))
+	day := last
+	if day == "" {
+		skip("de", "of", "st", "nd", "rd", "th", "er", "º")
+		skip("st", "nd", "rd", "th", "º")
+		day, _ = previous(isASCIIDigit)
 	}
-	if n < 1 || n > 31 {
-		n = 1
+	switch month := monthNamed(word, isDay(day)); {
+	case month > 0 && isDay(day):
+		return dayOfYear{month, numberOf(day), 2}, true
+	case month == 0 && len(last) == 2 && second != " ":
+		return firstOf(numberOf(last)), false
+	default:
+		return firstOf(month), false
 	}
-	return monthNamed(word), n
 }
 
-// monthNamed returns the number of an English month name or its abbreviation, or 0.
-func monthNamed(word string) int {
-	for m := time.January; m <= time.December && len(word) >= 3; m++ {
-		if name := m.String(); len(word) <= len(name) && strings.EqualFold(word, name[:len(word)]) {
-			return int(m)
-		}
-	}
-	return 0
+func isDay(digits string) bool {
+	return len(digits) <= 2 && numberOf(digits) >= 1 && numberOf(digits) <= 31
 }
+
+// isLetterByte reports whether c may be a byte of a letter in any script.
+func isLetterByte(c byte) bool { return isASCIILetter(c) || c >= utf8.RuneSelf }
 
 // numberOf converts up to four digits, and returns 0 for anything else.
 func numberOf(digits string) int {
