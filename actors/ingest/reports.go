@@ -51,7 +51,7 @@ type ChunkedReport struct {
 	Chunked
 	Model       string
 	Content     kb.Content
-	FrontMatter map[string]string
+	FrontMatter kb.FrontMatter
 	Decided     chan bool // true continues the run, false stops it
 }
 

@@ -22,7 +22,7 @@ type runInput struct {
 	stored      []journal.Chunk
 	chunks      []pipeline.Chunk
 	content     kb.Content
-	frontMatter map[string]string
+	frontMatter kb.FrontMatter
 }
 
 // loadOrParse loads the chunks of an earlier run, or else fetches, parses and chunks the source.
@@ -67,7 +67,7 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
 	input = runInput{chunks: chunks, content: ContentOf(parsed)}
 	if parsed.MediaType == "text/markdown" {
-		input.frontMatter = parsed.Metadata
+		input.frontMatter = kb.FrontMatter{Texts: parsed.Metadata, Literals: parsed.MetadataLiterals}
 	}
 	return input, nil
 }

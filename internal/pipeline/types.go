@@ -48,6 +48,10 @@ type Parsed struct {
 	Metadata  map[string]string // the file's own metadata (author, created …)
 	Warnings  []string          // what was skipped and why
 
+	// MetadataLiterals has those values of Metadata again that the file does not mean as text. Each is a
+	// JSON array of scalars, a number, a boolean, a day or an RFC 3339 time.
+	MetadataLiterals map[string]string `json:",omitempty"`
+
 	// ChunkHeadings is nil unless the caller has supplied the chunks. Each block is then one chunk,
 	// and has its heading path here.
 	ChunkHeadings [][]string `json:"-"`

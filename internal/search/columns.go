@@ -136,8 +136,9 @@ func (s *Segment) buildColumns() (columns, int64) {
 				b = new(columnBuilder)
 				byKey[e.Key] = b
 			}
-			for text, typ := range kb.MetadataValues(e.Value, e.Type) {
-				b.add(doc, columnValue{text: text, typ: typ, inList: e.Type == kb.ValueList})
+			values, isList := kb.FieldValues(e.Key, e.Value, e.Type)
+			for text, typ := range values {
+				b.add(doc, columnValue{text: text, typ: typ, inList: isList})
 			}
 		}
 	}

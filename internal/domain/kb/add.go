@@ -263,7 +263,7 @@ func (ds *Documents) mergedDescription(r AddRequest, d *Document) Description {
 	is := d.description()
 	is.Name = cmp.Or(r.Name, is.Name)
 	if len(r.Metadata) > 0 || r.replaceMetadata {
-		is.Metadata, is.Types = d.withFrontMatter(r.Metadata), r.Types
+		is.Metadata, is.Types = d.withFrontMatter(r.Metadata, r.Types)
 	}
 	if !r.ExpireAt.IsZero() {
 		is.ExpireAt = r.ExpireAt

@@ -99,9 +99,9 @@ func TestAnImportAcceptsAMemberThatItsArchiveHasAdded_K4(t *testing.T) {
 func TestFrontMatterIsMetadataUnderItsOwnKeys_K4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.add("a", nil)
-	f.apply(f.Documents.SetFrontMatter("a", map[string]string{"team": "x", "tags": "y"}), nil)
+	f.apply(f.Documents.SetFrontMatter("a", kb.FrontMatter{Texts: map[string]string{"team": "x", "tags": "y"}}), nil)
 	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}, Description: Description{Metadata: map[string]string{"team": "a"}}}))
 	f.wantDocuments("a::map[front_matter.tags:y front_matter.team:x team:a]")
-	f.apply(f.Documents.SetFrontMatter("a", map[string]string{"tags": "z"}), nil)
+	f.apply(f.Documents.SetFrontMatter("a", kb.FrontMatter{Texts: map[string]string{"tags": "z"}}), nil)
 	f.wantDocuments("a::map[front_matter.tags:z team:a]")
 }

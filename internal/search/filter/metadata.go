@@ -14,13 +14,15 @@ type metadataComparison struct {
 	value string
 	like  pattern // for opHas
 
+	frontMatter bool // the key is one of front matter
+
 	number   kb.Number
 	isNumber bool
 	from, to string // range of a time or a date, see sortableTime
 }
 
 func newMetadataComparison(key string, op operator, value string) *metadataComparison {
-	m := &metadataComparison{key: key, op: op, value: value, like: newPattern(value)}
+	m := &metadataComparison{key: key, op: op, value: value, like: newPattern(value), frontMatter: strings.HasPrefix(key, kb.FrontMatterPrefix)}
 	m.number, m.isNumber = kb.NumberOf(value)
 	if from, to, ok := parseTimeRange(value); ok {
 		m.from, m.to = sortableTime(kb.TimeText(from)), sortableTime(kb.TimeText(to))
@@ -33,6 +35,8 @@ func (m *metadataComparison) Match(d *Document, _ uint32) bool {
 	switch {
 	case v == nil:
 		return false
+	case m.frontMatter:
+		return m.matchFrontMatter(v)
 	case v.Type != kb.ValueList:
 		return m.MatchValue(v.Value, v.Type, false)
 	}
@@ -42,6 +46,27 @@ func (m *metadataComparison) Match(d *Document, _ uint32) bool {
 		}
 	}
 	return false
+}
+
+// matchFrontMatter compares a value by its type, and as the text that earlier releases stored for it.
+func (m *metadataComparison) matchFrontMatter(v *Entry) bool {
+	values, isList := kb.FieldValues(v.Key, v.Value, v.Type)
+	var items []string
+	for item, typ := range values {
+		if m.MatchValue(item, typ, isList) {
+			return true
+		}
+		items = append(items, item)
+	}
+	switch v.Type {
+	case kb.ValueList:
+		return m.MatchValue(strings.Join(items, ", "), kb.ValueText, false) || m.MatchValue(strings.Join(items, ","), kb.ValueText, false)
+	case kb.ValueTime:
+		return m.MatchValue(strings.TrimSuffix(v.Value, "T00:00:00Z"), kb.ValueText, false)
+	case kb.ValueBoolean:
+		return m.op == opEqual && strings.EqualFold(v.Value, m.value)
+	}
+	return m.MatchValue(v.Value, kb.ValueText, false)
 }
 
 func (m *metadataComparison) Column() (Field, bool) {

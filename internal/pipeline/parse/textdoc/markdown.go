@@ -28,7 +28,9 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	front := frontMatterEnd(t.Text)
 	meta, fields, isFrontMatter := frontMatter(t.Text[:front])
 	body := t.Text
+	var literals map[string]string
 	if isFrontMatter {
+		literals = frontMatterLiterals(t.Text[:front])
 		body = strings.Repeat(" ", max(0, front-len(fields))) + t.Text[front:] // keeps the offsets of what follows
 	}
 	t.Text, front = fields+withoutMarkup(body, j.Extension() == ".mdx"), len(fields)
@@ -40,7 +42,7 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Metadata = meta
+	out.Metadata, out.MetadataLiterals = meta, literals
 	out.Title = core.FirstOf(out.Metadata["title"], m.title)
 	out.Language = core.FirstOf(core.LanguageTag(out.Metadata["lang"]), core.LanguageTag(out.Metadata["language"]), out.Language)
 	return out, nil
