@@ -198,11 +198,11 @@ func storeDocuments(byID *sync.Map, docs []*kb.Document) *sync.Map {
 	return byID
 }
 
-// descriptionsOf returns the names and metadata that searches see, by document id.
+// descriptionsOf returns the names, dates and metadata that searches see, by document id.
 func descriptionsOf(docs []*kb.Document) map[string]search.Description {
 	out := make(map[string]search.Description, len(docs))
 	for _, d := range docs {
-		out[d.ID] = search.Description{Version: d.Live.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}
+		out[d.ID] = search.Description{Version: d.Live.Version, Name: d.Name, Date: d.OwnDate(&d.Live.Content), Metadata: d.Metadata, Types: d.Types}
 	}
 	return out
 }

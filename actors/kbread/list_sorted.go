@@ -73,7 +73,13 @@ var sortFields = map[string]func(*kb.Document) (string, kb.ValueType){
 	},
 	"language": func(d *kb.Document) (string, kb.ValueType) { return d.Content.Language, kb.ValueText },
 	"created":  func(d *kb.Document) (string, kb.ValueType) { return timeValue(d.Created) },
-	"updated":  func(d *kb.Document) (string, kb.ValueType) { return timeValue(d.Updated) },
+	"date": func(d *kb.Document) (string, kb.ValueType) {
+		if t := d.OwnDate(&d.Content); !t.IsZero() {
+			return timeValue(t)
+		}
+		return "", kb.ValueTime
+	},
+	"updated": func(d *kb.Document) (string, kb.ValueType) { return timeValue(d.Updated) },
 	"size": func(d *kb.Document) (string, kb.ValueType) {
 		return strconv.FormatInt(d.Source.Size, 10), kb.ValueNumber
 	},
@@ -94,7 +100,7 @@ func parseOrder(r *granaryv1.ListDocumentsRequest) (o documentOrder, err error) 
 	}
 	if o.value == nil {
 		return o, wire.InvalidFieldError("order_by",
-			fmt.Sprintf(`cannot sort by %q; use name, title, type, language, created, updated, size or metadata.KEY, optionally followed by " desc"`, field))
+			fmt.Sprintf(`cannot sort by %q; use name, title, type, language, date, created, updated, size or metadata.KEY, optionally followed by " desc"`, field))
 	}
 	return o, nil
 }

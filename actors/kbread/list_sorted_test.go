@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/filter"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -37,4 +38,16 @@ func TestTimesSortChronologically_L5(t *testing.T) {
 		docs = append(docs, &kb.Document{Name: after.String(), Created: time.Unix(1e9, 0).Add(after)})
 	}
 	expectOrder(t, "created", docs)
+}
+
+func TestDocumentsSortAndFilterByTheirOwnDate_L5(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	docs := []*kb.Document{{Name: "z 2023-05-01", Created: now}, {Name: "set", Date: now.AddDate(-2, 0, 0)}, {Name: "a 2025", Created: now}, {Name: "none", Created: now}}
+	expectOrder(t, "date", docs)
+	f, err := filter.Parse("date < 2025-01-01")
+	for i, d := range docs {
+		if err != nil || MatchesFilter(f, d) != (i < 2) {
+			t.Errorf("%s; error %v", d.Name, err)
+		}
+	}
 }

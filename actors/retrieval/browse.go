@@ -80,7 +80,7 @@ func ParseFacets(m *nodev1.ListFacets, h *nodev1.Header) (q search.FacetQuery, e
 	for i, name := range r.GetFields() {
 		field, ok := search.ParseFacetField(name)
 		if !ok {
-			return q, wire.InvalidFieldError(fmt.Sprintf("fields[%d]", i), fmt.Sprintf("cannot count by %q; use type, language or metadata.KEY", name))
+			return q, wire.InvalidFieldError(fmt.Sprintf("fields[%d]", i), fmt.Sprintf("cannot count by %q; use type, language, date or metadata.KEY", name))
 		}
 		q.Fields = append(q.Fields, field)
 	}

@@ -122,10 +122,9 @@ func TestANarrowReaderGetsTheCorrectionsOfItsOwnDocuments_M1(t *testing.T) {
 	alone, corrected := c.index(t, &r, false).View(), 0
 	for range 200 { // the mask learns its terms on the way
 		q := search.Query{Text: strings.ReplaceAll(c.Text(4), "e", "a")}
-		got, err1 := whole.Restrict(cache, r).Correct(t.Context(), q)
-		want, err2 := alone.Correct(t.Context(), q)
-		if err1 != nil || err2 != nil || got.Text != want.Text {
-			t.Fatalf("%q: got %q, want %q (%v, %v)", q.Text, got.Text, want.Text, err1, err2)
+		got, want := correct(t, whole.Restrict(cache, r), q), correct(t, alone, q)
+		if !slices.Equal(got.Corrections, want.Corrections) {
+			t.Fatalf("%q: got %v, want %v", q.Text, got.Corrections, want.Corrections)
 		}
 		corrected += len(got.Corrections)
 	}

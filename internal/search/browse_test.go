@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -262,5 +263,23 @@ func TestValuesWithEqualCountsSortByUnicodeCollation_L5(t *testing.T) {
 	got := indexOf(t, docs...).Facets(search.FacetQuery{Fields: facetFields("metadata.city"), MaxValues: 3}).Facets[0].Values
 	if fmt.Sprint(got) != "[{essen 1} {Évora 1} {Faro 1}]" {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestTheDateOfADocumentIsFilteredAndCountedAsItChanges_L5(t *testing.T) {
+	noon := time.Date(2025, 3, 14, 12, 0, 0, 0, time.UTC)
+	x := search.New(search.Options{})
+	t.Cleanup(x.Close)
+	a, b := in("en", "a", "wheat"), in("en", "b", "wheat")
+	a.Date = noon
+	apply(t, x, search.Batch{Add: []*search.Segment{segment(t, a, b)}})
+	for want := 1; want <= 2; want++ {
+		days := x.View().Facets(search.FacetQuery{Fields: facetFields("date"), MaxValues: 5}).Facets[0]
+		q := words("wheat")
+		q.Filter = parsedFilter(t, days.Field.FilterFor("2025-03-14"))
+		if hits := find(t, x.View(), q).Hits; len(hits) != want || !slices.Equal(days.Values, []search.FacetValue{{Value: "2025-03-14", Count: want}}) {
+			t.Errorf("found %v and counted %v, want %d", ids(hits), days.Values, want)
+		}
+		x.Describe(map[string]search.Description{"b": {Version: b.Version, Date: noon.Add(time.Hour)}})
 	}
 }

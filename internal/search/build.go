@@ -108,7 +108,7 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	}
 	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
 		language: d.Language, created: filter.Nanos(d.Created), outline: outlineOf(d.Title, d.Chunks)})
-	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
+	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Date: d.Date, Metadata: d.Metadata, Types: d.Types}))
 	for i := range d.Chunks {
 		c := &d.Chunks[i]
 		b.addChunk(d, c)

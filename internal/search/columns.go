@@ -3,6 +3,7 @@ package search
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/filter"
@@ -121,7 +122,7 @@ type cell struct{ doc, value uint32 }
 func (s *Segment) columns() columns { return s.browse.columns.get(s.buildColumns) }
 
 func (s *Segment) buildColumns() (columns, int64) {
-	types, languages, byKey := new(columnBuilder), new(columnBuilder), make(map[string]*columnBuilder)
+	types, languages, days, byKey := new(columnBuilder), new(columnBuilder), new(columnBuilder), make(map[string]*columnBuilder)
 	for i := range s.docs {
 		doc := uint32(i)
 		if t := s.docs[i].mediaType; t != "" {
@@ -130,7 +131,11 @@ func (s *Segment) buildColumns() (columns, int64) {
 		if l := s.docs[i].language; l != "" {
 			languages.add(doc, columnValue{text: l, typ: kb.ValueText})
 		}
-		for _, e := range s.descs[i].Load().metadata {
+		desc := s.descs[i].Load()
+		if desc.date != 0 {
+			days.add(doc, columnValue{text: time.Unix(0, desc.date).UTC().Format(time.DateOnly), typ: kb.ValueTime})
+		}
+		for _, e := range desc.metadata {
 			b := byKey[e.Key]
 			if b == nil {
 				b = new(columnBuilder)
@@ -142,7 +147,7 @@ func (s *Segment) buildColumns() (columns, int64) {
 			}
 		}
 	}
-	out := columns{{Kind: filter.KindType}: types.finish(), {Kind: filter.KindLanguage}: languages.finish()}
+	out := columns{{Kind: filter.KindType}: types.finish(), {Kind: filter.KindLanguage}: languages.finish(), {Kind: filter.KindDate}: days.finish()}
 	for key, b := range byKey {
 		out[filter.Field{Kind: filter.KindMetadata, Key: key}] = b.finish()
 	}
@@ -245,7 +250,7 @@ func (s *segView) matchingChunks(f *filter.Filter) bitmap {
 func (s *Segment) readFields(doc uint32, to *filter.Document) {
 	d, desc := &s.docs[doc], s.descs[doc].Load()
 	to.ID, to.Title, to.MediaType, to.Language, to.Created = d.id, d.title, d.mediaType, d.language, d.created
-	to.Name, to.Version, to.Metadata = desc.name, desc.version, desc.metadata
+	to.Name, to.Version, to.Date, to.Metadata = desc.name, desc.version, desc.date, desc.metadata
 }
 
 // Matches evaluates a filter that does not refer to pages on a document outside an index. f may be nil.
@@ -253,7 +258,8 @@ func (d SegmentDoc) Matches(f *filter.Filter) bool {
 	if f == nil {
 		return true
 	}
-	fields := filter.Document{ID: d.ID, Name: d.Name, Title: d.Title, MediaType: d.MediaType, Language: d.Language, Version: d.Version, Created: filter.Nanos(d.Created)}
+	fields := filter.Document{ID: d.ID, Name: d.Name, Title: d.Title, MediaType: d.MediaType, Language: d.Language,
+		Version: d.Version, Created: filter.Nanos(d.Created), Date: filter.Nanos(d.Date)}
 	for _, key := range f.Keys() {
 		if value, ok := d.Metadata[key]; ok {
 			fields.Metadata = append(fields.Metadata, filter.Entry{Key: key, Value: value, Type: d.Types[key]})

@@ -221,7 +221,7 @@ func canBePart(rest string) bool {
 // documents. A word that the index contains is split only if these two make up all of it.
 func (r *searchRun) splitCompound(t *wordTerm) (parts []analysis.QueryTerm) {
 	word := t.Word
-	if !t.Stem || t.Whole || len(word) < 2*minPartLetters ||
+	if !t.Stem || t.Whole || t.Derived >= analysis.DerivedCorrection || len(word) < 2*minPartLetters ||
 		!slices.ContainsFunc(r.view.segs, func(s segView) bool { return s.seg.compounds().chunks != nil }) {
 		return nil
 	}

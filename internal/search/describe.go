@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/filter"
@@ -12,7 +13,8 @@ import (
 // Description holds the attributes of a document that can change without reindexing it.
 type Description struct {
 	Version  int64
-	Name     string // display or file name
+	Name     string    // display or file name
+	Date     time.Time // the document's own; zero: none
 	Metadata map[string]string
 	Types    kb.ValueTypes // types of the values that are not text
 }
@@ -21,11 +23,12 @@ type Description struct {
 type storedDescription struct {
 	version  int64
 	name     string
+	date     int64          // see [filter.Nanos]
 	metadata []filter.Entry // sorted by key
 }
 
 func newDescription(d Description) *storedDescription {
-	out := &storedDescription{version: d.Version, name: d.Name}
+	out := &storedDescription{version: d.Version, name: d.Name, date: filter.Nanos(d.Date)}
 	for key, value := range d.Metadata {
 		out.metadata = append(out.metadata, filter.Entry{Key: key, Value: value, Type: d.Types[key]})
 	}
@@ -35,7 +38,7 @@ func newDescription(d Description) *storedDescription {
 
 // equals reports whether now has the same content as d.
 func (d *storedDescription) equals(now Description) bool {
-	return d.version == now.Version && d.name == now.Name && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p filter.Entry) bool {
+	return d.version == now.Version && d.name == now.Name && d.date == filter.Nanos(now.Date) && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p filter.Entry) bool {
 		value, there := now.Metadata[p.Key]
 		return !there || value != p.Value || now.Types[p.Key] != p.Type
 	})

@@ -18,10 +18,10 @@ import (
 // MaxFacetFields is how many fields one count covers.
 const MaxFacetFields = 64
 
-// ParseFacetField parses a field that documents can be counted by: type, language or metadata.KEY.
+// ParseFacetField parses a field that documents can be counted by: type, language, date or metadata.KEY.
 func ParseFacetField(name string) (filter.Field, bool) {
 	f, ok := filter.ParseField(name)
-	return f, ok && (f.Kind == filter.KindType || f.Kind == filter.KindLanguage || f.Kind == filter.KindMetadata)
+	return f, ok && (f.Kind == filter.KindType || f.Kind == filter.KindLanguage || f.Kind == filter.KindDate || f.Kind == filter.KindMetadata)
 }
 
 // FacetQuery says which documents to count, and by what.

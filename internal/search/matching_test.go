@@ -261,7 +261,7 @@ func TestHiddenDocumentsJoinAndSplitNoWords_K3_INV17(t *testing.T) {
 }
 
 func TestVariantsOfLettersAndDigitsMatchEachOther_K3(t *testing.T) {
-	for _, variants := range [][]string{{"کوچک", "كوچك"}, {"علی", "علي", "على", "عـلي"}, {"مدرسة", "مدرسه"}, {"हिन्दी", "हिंदी"}, {"ज़रूर", "जरूर"}, {"हँसी", "हंसी"},
+	for _, variants := range [][]string{{"کوچک", "كوچك"}, {"علی", "علي", "على"}, {"جميل", "جمـيل"}, {"مدرسة", "مدرسه"}, {"हिन्दी", "हिंदी"}, {"ज़रूर", "जरूर"}, {"हँसी", "हंसी"},
 		{"1403", "۱۴۰۳", "١٤٠٣", "१४०३", "๑๔๐๓", "১৪০৩"}} {
 		for _, language := range []string{"", "ar"} {
 			v := texts(t, language, variants...)

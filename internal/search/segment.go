@@ -33,6 +33,7 @@ type SegmentDoc struct {
 	MediaType string
 	Language  string // ISO 639-1, "" when unknown
 	Created   time.Time
+	Date      time.Time // see [Description]
 	Metadata  map[string]string
 	Types     kb.ValueTypes    // types of the metadata values that are not text
 	Chunks    []pipeline.Chunk // in order; a hit's ordinal is the position here
@@ -169,7 +170,7 @@ func (s *Segment) measure() {
 
 // Sizes of the fixed parts on a 64-bit machine.
 const (
-	docOverhead      = 168
+	docOverhead      = 184
 	metadataOverhead = 40
 	segmentOverhead  = 512
 )

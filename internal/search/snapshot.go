@@ -233,7 +233,7 @@ func (e *encoder) names(keys []uint64) {
 	}
 }
 
-// doc writes a document without the types of its metadata. The caller of Load restores them with Describe.
+// doc writes a document without its date and the types of its metadata. The caller of Load restores them with Describe.
 func (e *encoder) doc(d *docMeta, desc *storedDescription) {
 	e.text(d.id)
 	e.u64(uint64(desc.version))

@@ -32,7 +32,7 @@ func (r *searchRun) termsOf(word string) []string {
 
 // splitAlternatives returns the ways to write a query word as two words of visible documents.
 func (r *searchRun) splitAlternatives(t *wordTerm) (out []alternative) {
-	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks {
+	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks || r.query.Texts == nil {
 		return nil
 	}
 	for at := minHalfBytes; at < len(t.Word); at++ {

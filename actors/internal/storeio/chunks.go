@@ -28,7 +28,8 @@ func ReadChunks(ctx context.Context, store ChunkLister, scope journal.Scope, att
 // SegmentDoc converts a document version into its index form.
 func SegmentDoc(d *kb.Document, version int64, attempt string, c kb.Content, chunks []pipeline.Chunk, e []pipeline.Embedding) search.SegmentDoc {
 	return search.SegmentDoc{ID: d.ID, Version: version, Attempt: attempt, Name: d.Name, Title: c.Title,
-		MediaType: c.MediaType, Language: c.Language, Created: d.Created, Metadata: d.Metadata, Types: d.Types, Chunks: chunks, Embeddings: e}
+		MediaType: c.MediaType, Language: c.Language, Created: d.Created, Date: d.OwnDate(&c),
+		Metadata: d.Metadata, Types: d.Types, Chunks: chunks, Embeddings: e}
 }
 
 // PipelineChunk converts a stored chunk.

@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,6 +111,21 @@ func TestListsFacetsSuggestionsAndOwnChunks_L5(t *testing.T) {
 	if got := browsed(t, s.Clients, "copy", ""); got != "devops=1 |Notice for b" {
 		t.Errorf("after a deletion by filter: %s", got)
 	}
+	checkPartialFacets(t, s)
+}
+
+// checkPartialFacets adds a document with more matching chunks than facets count.
+func checkPartialFacets(t *testing.T, s *nodetest.Server) {
+	t.Helper()
+	const request = `{"knowledgeBase":"wiki","query":"contract"}`
+	if ok(s.Search.ListFacets(t.Context(), &granaryv1.ListFacetsRequest{KnowledgeBase: "wiki", Query: "contract"}))(t).GetPartial() {
+		t.Error("the counts of six chunks are partial")
+	}
+	chunks := &granaryv1.ChunkList{Chunks: slices.Repeat([]*granaryv1.SourceChunk{{Text: "Contract."}}, 101)}
+	r := ok(s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Spec: &granaryv1.DocumentSpec{KnowledgeBase: "wiki"},
+		Source: &granaryv1.CreateDocumentRequest_Chunks{Chunks: chunks}}))(t)
+	s.Settle(t, r.GetDocument().GetName())
+	postOwned(t, s, "/granary.v1.SearchService/ListFacets", "application/json", request, http.StatusOK, `"partial"`)
 }
 
 func checkBrowseRefusals(t *testing.T, s *nodetest.Server) {

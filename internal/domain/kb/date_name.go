@@ -31,7 +31,7 @@ type dayOfYear struct {
 	parts      int // 0: nothing; 1: a month or a quarter; 2: a month and a day, which may be invalid
 }
 
-func firstOf(month int) dayOfYear {
+func startOfMonth(month int) dayOfYear {
 	if month < 1 || month > 12 {
 		return dayOfYear{}
 	}
@@ -49,7 +49,7 @@ func eitherOrder(a, b int) dayOfYear {
 // in returns the date in a year, or zero if it does not exist.
 func (d dayOfYear) in(year string) time.Time {
 	if d.parts == 0 {
-		d = firstOf(1)
+		d = startOfMonth(1)
 	}
 	t := time.Date(numberOf(year), time.Month(d.month), d.day, 0, 0, 0, 0, time.UTC)
 	if !isYear(year) || int(t.Month()) != d.month || t.Day() != d.day {
@@ -115,10 +115,10 @@ func dayAfterYear(s string) dayOfYear {
 		if _, day := next(isASCIIDigit); strings.HasPrefix(s, "日") || strings.HasPrefix(s, "号") || strings.HasPrefix(s, "일") {
 			return dayOfYear{numberOf(month), numberOf(day), 2}
 		}
-		return firstOf(numberOf(month))
+		return startOfMonth(numberOf(month))
 	}
 	if q := strings.TrimLeft(s, "-_ "); len(q) > 1 && q[0]|' ' == 'q' {
-		return firstOf(3*numberOf(leadingRun(q[1:], isASCIIDigit)) - 2)
+		return startOfMonth(3*numberOf(leadingRun(q[1:], isASCIIDigit)) - 2)
 	}
 	first, month := next(isASCIIDigit)
 	if month == "" {
@@ -129,7 +129,7 @@ func dayAfterYear(s string) dayOfYear {
 		} else if first == " " { // 2025 may be better
 			return dayOfYear{}
 		}
-		return firstOf(monthNamed(word, false))
+		return startOfMonth(monthNamed(word, false))
 	}
 	second, day := next(isASCIIDigit)
 	spaced := first == " " || second == " "
@@ -137,7 +137,7 @@ func dayAfterYear(s string) dayOfYear {
 	case isDay(month) && isDay(day) && (!spaced || first == second && len(month+day) == 4) && (len(month+day) == 4 || first == second):
 		return dayOfYear{numberOf(month), numberOf(day), 2}
 	case len(month) == 2 && first != " ":
-		return firstOf(numberOf(month))
+		return startOfMonth(numberOf(month))
 	}
 	return dayOfYear{}
 }
@@ -173,7 +173,7 @@ func dayBeforeYear(s string) (d dayOfYear, certain bool) {
 	}
 	word, _ := previous(isLetterByte)
 	if strings.EqualFold(word, "q") {
-		return firstOf(3*numberOf(last) - 2), false
+		return startOfMonth(3*numberOf(last) - 2), false
 	}
 	day := last
 	if day == "" {
@@ -185,9 +185,9 @@ func dayBeforeYear(s string) (d dayOfYear, certain bool) {
 	case month > 0 && isDay(day):
 		return dayOfYear{month, numberOf(day), 2}, true
 	case month == 0 && len(last) == 2 && second != " ":
-		return firstOf(numberOf(last)), false
+		return startOfMonth(numberOf(last)), false
 	default:
-		return firstOf(month), false
+		return startOfMonth(month), false
 	}
 }
 

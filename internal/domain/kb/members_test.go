@@ -99,9 +99,16 @@ func TestAnImportAcceptsAMemberThatItsArchiveHasAdded_K4(t *testing.T) {
 func TestFrontMatterIsMetadataUnderItsOwnKeys_K4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.add("a", nil)
-	f.apply(f.Documents.SetFrontMatter("a", kb.FrontMatter{Texts: map[string]string{"team": "x", "tags": "y"}}), nil)
+	f.apply(f.Documents.SetFrontMatter("a", FrontMatter{Texts: map[string]string{"team": "x", "tags": "y"}}), nil)
 	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}, Description: Description{Metadata: map[string]string{"team": "a"}}}))
 	f.wantDocuments("a::map[front_matter.tags:y front_matter.team:x team:a]")
-	f.apply(f.Documents.SetFrontMatter("a", kb.FrontMatter{Texts: map[string]string{"tags": "z"}}), nil)
+	f.apply(f.Documents.SetFrontMatter("a", FrontMatter{Texts: map[string]string{"tags": "z"}}), nil)
 	f.wantDocuments("a::map[front_matter.tags:z team:a]")
+	f.apply(f.Documents.SetFrontMatter("a", FrontMatter{Texts: map[string]string{"tags": "x, y", "due": "2025-03-14"},
+		Literals: map[string]string{"tags": `["x","y"]`, "due": "2025-03-14"}}), nil)
+	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}}))
+	f.wantDocuments(`a::map[front_matter.due:2025-03-14T00:00:00Z front_matter.tags:["x","y"]]`)
+	if types := f.Document("a").Types; types["front_matter.tags"] != ValueList || types["front_matter.due"] != ValueTime {
+		t.Errorf("the types are %v", types)
+	}
 }

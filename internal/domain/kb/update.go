@@ -57,7 +57,7 @@ func (k *KB) set(is *Description, d *Document, r UpdateRequest, path string) err
 	case "metadata", "typed_metadata":
 		is.Metadata, is.Types = d.withFrontMatter(r.Metadata, r.Types)
 		if !slices.Contains(r.Paths, "typed_metadata") {
-			is.Types = typesKept(d, r.Metadata)
+			is.Types = typesKept(d, is.Metadata)
 		}
 		return checkMetadata("document."+path, r.Metadata)
 	case "expire_time":

@@ -15,6 +15,7 @@ type Document struct {
 
 	Version  int64
 	Created  int64   // see [Nanos]
+	Date     int64   // likewise
 	Metadata []Entry // sorted by key
 }
 

@@ -19,10 +19,11 @@ const (
 	KindVersion
 	KindPage
 	KindCreated
+	KindDate
 )
 
 var fieldNames = [...]string{KindDocument: "document", KindName: "name", KindTitle: "title", KindType: "type", KindLanguage: "language",
-	KindMetadata: "metadata", KindVersion: "version", KindPage: "page", KindCreated: "created"}
+	KindMetadata: "metadata", KindVersion: "version", KindPage: "page", KindCreated: "created", KindDate: "date"}
 
 // Field is a field of a document or chunk.
 type Field struct {

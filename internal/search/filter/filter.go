@@ -28,6 +28,7 @@ import (
 //	version        number of the version      = != < <= > >= IN
 //	page           page of the chunk, from 1  the same; 0 when there are no pages
 //	created        RFC 3339 time or a date    the same; unknown times match only !=
+//	date           the document's own date    like created
 //	metadata.KEY   a value of the document    all; see below
 //	metadata."K E" the same, any key          the same
 //
@@ -222,6 +223,8 @@ func (n *numberComparison) Match(d *Document, page uint32) bool {
 		return n.holds(d.Version)
 	case KindPage:
 		return n.holds(int64(page))
+	case KindDate:
+		return d.Date != 0 && n.holds(d.Date)
 	}
 	return d.Created != 0 && n.holds(d.Created)
 }

@@ -70,7 +70,7 @@ func (m *metadataComparison) matchFrontMatter(v *Entry) bool {
 }
 
 func (m *metadataComparison) Column() (Field, bool) {
-	return Field{KindMetadata, m.key}, true
+	return Field{KindMetadata, m.key}, !m.frontMatter
 }
 
 func (m *metadataComparison) MatchValue(value string, typ kb.ValueType, inList bool) bool {

@@ -255,7 +255,7 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 }
 
 func (p *parser) number(f Kind, value string) (from, to int64, err error) {
-	if f == KindCreated {
+	if f == KindCreated || f == KindDate {
 		from, to, ok := parseTimeRange(value)
 		if !ok {
 			return 0, 0, p.fail(ReasonBadValue, `expected a date or a timestamp such as "2026-01-31T12:00:00Z"`)

@@ -66,7 +66,7 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	}
 	states := cmd.Flags().StringSlice("state", nil, "filter by `state` (repeatable)")
 	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
-	orderBy := cmd.Flags().String("sort", "", "sort by this `field`: name, title, type, language, created, updated, size or metadata.KEY; append \" desc\" to reverse")
+	orderBy := cmd.Flags().String("sort", "", "sort by this `field`: name, title, type, language, date, created, updated, size or metadata.KEY; append \" desc\" to reverse")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.ListDocumentsRequest{Parent: resource.KBName(args[0]), PageSize: cmdutil.PageSize, Filter: *filter, OrderBy: *orderBy}
 		for _, text := range *states {

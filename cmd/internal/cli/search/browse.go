@@ -46,7 +46,7 @@ func NewFacetsCmd(a *cmdutil.App) *cobra.Command {
 	cmd := a.WithClientFlags(&cobra.Command{
 		Use:   "facets KB [FIELD...]",
 		Short: "Count documents by type, language and metadata value",
-		Long:  `FIELD is type, language or metadata.KEY. Without one, the command shows which keys and values exist.`,
+		Long:  `FIELD is type, language, date or metadata.KEY. Without one, the command shows which keys and values exist.`,
 		Example: `  granary facets handbook
   granary facets handbook metadata.tags --filter 'language = "en"' --limit 50
   granary facets handbook type metadata.team --query "parental leave"`,
