@@ -94,6 +94,9 @@ func TestDocumentsAreReadyBeforeTheLocalModelEmbedsThem_N4(t *testing.T) {
 			c.wantProgress(1, 2, "")
 			c.wantNearest("harvest of apples")
 			c.wantNearest("harvest of beans")
+			if r, err := c.searchFor(&granaryv1.SearchRequest{Query: "beans"}); err != nil || r.GetInterimCount() != 2 {
+				t.Errorf("a search reports %d documents with interim vectors, want 2; error %v", r.GetInterimCount(), err)
+			}
 
 			goOn()
 			c.serves(localModel)

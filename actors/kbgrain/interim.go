@@ -3,6 +3,7 @@ package kbgrain
 import (
 	"runtime"
 
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 )
@@ -24,6 +25,23 @@ func (r *rebuilder) interimCount() int {
 	n := b.interim.Len()
 	for id := range b.runs {
 		if model.IsInterim(r.kb.Document(id)) {
+			n++
+		}
+	}
+	return n
+}
+
+// visibleInterimCount is interimCount for the documents that a search may show.
+func (r *rebuilder) visibleInterimCount(access *retrieval.Access) (n int) {
+	model := r.cfg.Models.Of(r.kb)
+	if model.Interim == nil {
+		return 0
+	}
+	if all := r.interimCount(); all == 0 || !access.Restricted {
+		return all
+	}
+	for d := range r.kb.Documents.All {
+		if model.IsInterim(d) && access.Allows(d) {
 			n++
 		}
 	}

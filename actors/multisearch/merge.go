@@ -51,6 +51,7 @@ func (r *run) mergeStatus() *granaryv1.SearchResponse {
 	for _, m := range members {
 		found := m.reply.GetSearch()
 		out.FallbackUsed, out.Message = cmp.Or(out.GetFallbackUsed(), found.GetFallbackUsed()), joinMessages(out.GetMessage(), found.GetMessage())
+		out.InterimCount += found.GetInterimCount()
 		out.Stale = out.GetStale() || found.GetStale()
 		out.Doubtful = out.GetDoubtful() && (found.GetDoubtful() || len(found.GetHits()) == 0)
 		if pending := found.GetOnTheWay(); pending != nil {

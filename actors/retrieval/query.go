@@ -49,6 +49,7 @@ type Query struct {
 	stateHash                    string
 	stale                        bool
 	pending                      *granaryv1.DocumentsOnTheWay
+	interim                      int
 	results                      *cache.Group
 	texts                        textSession
 	log                          *searchlog.Recorder

@@ -77,6 +77,7 @@ type Target struct {
 	Stale          bool   // ownership could not be verified, and the request allows that
 
 	Pending *granaryv1.DocumentsOnTheWay // documents that are not fully indexed yet
+	Interim int                          // documents with interim vectors
 	Notice  string                       // shown unless the search is by keywords only
 
 	Results *cache.Group        // cached results of this state; nil: none
@@ -90,14 +91,14 @@ type Target struct {
 func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	q := &Query{searcher: s, kbID: t.KB, scope: t.Scope, request: r.request, filter: r.filter, embeddings: r.Embeddings, stale: t.Stale, retention: t.Retention,
 		config: t.Config, configVersion: t.ConfigVersion, tenantVersion: t.TenantVersion, began: t.Began, log: t.Log,
-		pending: t.Pending, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
+		pending: t.Pending, interim: t.Interim, results: t.Results, stateHash: t.StateHash, revision: t.Revision}
 	q.access, q.oldestRevision = t.Access, t.OldestRevision
 	if q.part = r.Part; q.part != nil { // the cache key does not cover it, and the coordinator modifies the response
 		q.results, q.counted = nil, q.part.GetCharged()
 	}
 	q.useIndex(t.Index, t.Engine)
 	if q.scopeFilter, q.endUser, q.user = r.scopeFilter, r.endUser, r.user; q.scopeFilter != "" {
-		q.pending = nil // it counts documents that the filter hides
+		q.pending, q.interim = nil, 0 // they count documents that the filter hides
 	}
 	if q.config.Mode != settings.ModeKeyword {
 		q.message = t.Notice

@@ -16,7 +16,7 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 	}
 	method, message := q.fallbackStatus()
 	out := &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
-		Applied: q.appliedConfig(), OnTheWay: q.pending, CurrentRevision: q.currentRevision,
+		Applied: q.appliedConfig(), OnTheWay: q.pending, InterimCount: int32(q.interim), CurrentRevision: q.currentRevision,
 		Doubtful: res.LowConfidence && len(hits) > 0}
 	ReportCorrections(out, q.request.GetQuery(), q.corrections)
 	return out

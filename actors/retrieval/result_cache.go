@@ -52,6 +52,9 @@ func (q *Query) cacheKey() []string {
 	if err != nil {
 		return nil
 	}
+	if q.interim > 0 {
+		pending = strconv.AppendInt(pending, int64(q.interim), 10)
+	}
 	return []string{q.access.cacheKey() + string(request), string(pending), strconv.FormatInt(q.configVersion, 10), strconv.FormatInt(q.tenantVersion, 10)}
 }
 

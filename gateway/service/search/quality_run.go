@@ -80,7 +80,8 @@ func (s qualities) try(ctx context.Context, req *v1.CreateTestRunRequest, q *v1.
 	for i, h := range found.GetHits() {
 		hits[i] = quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()}
 	}
-	return trial{rank: quality.Rank(expected, hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "", unsettled: found.GetOnTheWay() != nil}, nil
+	return trial{rank: quality.Rank(expected, hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "",
+		unsettled: found.GetOnTheWay() != nil || found.GetInterimCount() > 0}, nil
 }
 
 func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {

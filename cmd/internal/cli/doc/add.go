@@ -33,6 +33,7 @@ type addOptions struct {
 	prune       bool
 	force       bool
 	dryRun      bool
+	waitFinal   bool
 	access      cmdutil.RuleFlags
 }
 
@@ -86,6 +87,7 @@ readable; it does not parse files or fetch URLs.
 // flags are what all commands that add documents have in common.
 func (o *addOptions) flags(f *pflag.FlagSet) {
 	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
+	f.BoolVar(&o.waitFinal, "wait-final", false, "like --wait, and then wait until a local model has replaced all interim vectors")
 	o.describing(f)
 	f.IntVar(&o.concurrency, "concurrency", 4, "number of parallel uploads")
 	f.BoolVar(&o.force, "force", false, "allow deleting or blanking most documents of a folder or website")
@@ -116,8 +118,16 @@ func runAdd(a *cmdutil.App, o *addOptions) func(*cobra.Command, []string) error 
 		if err != nil {
 			return err
 		}
+		o.wait = o.wait || o.waitFinal
 		ad := &adder{session: s, options: *o, template: template, kb: resource.KBName(args[0]), show: newDisplay(out)}
-		return ad.run(ctx, set)
+		if err := ad.run(ctx, set); err != nil || !o.wait || o.dryRun {
+			return err
+		}
+		if o.waitFinal {
+			return awaitFinalVectors(ctx, s, out, ad.kb)
+		}
+		noteInterimVectors(ctx, s, out, ad.kb)
+		return nil
 	})
 }
 

@@ -127,6 +127,9 @@ func searchBoth(ctx context.Context, s *cmdutil.Session, out *output.Printer, si
 			if note(res.GetMessage()); res.GetOnTheWay() != nil {
 				note("documents are still being processed")
 			}
+			if res.GetInterimCount() > 0 {
+				note("the ranking is not final: the local model is still embedding documents")
+			}
 			answers[j] = judge(q, res)
 		}
 		pairs[i] = quality.PairOf(q, answers[0], answers[1])

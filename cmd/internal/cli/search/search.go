@@ -78,6 +78,9 @@ func printResults(o *output.Printer, res *granaryv1.SearchResponse) {
 	if w := res.GetOnTheWay(); w != nil {
 		o.Notef("note: documents are still being processed: %d not searchable yet, %d by keyword search only", w.GetNotFound(), w.GetFoundByWords())
 	}
+	if n := res.GetInterimCount(); n > 0 {
+		o.Notef("note: the ranking is not final: the local model has yet to embed %s", output.Plural(int(n), "document"))
+	}
 	if res.GetDoubtful() {
 		o.Notef("note: low confidence: these are the closest matches, but none appears to answer the query")
 	}
