@@ -297,7 +297,7 @@ type ListFacetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
-	// The fields to count by: type, language or metadata.KEY. Default: type, language and the 62
+	// The fields to count by: type, language, date or metadata.KEY. Default: type, language and the 62
 	// most frequent metadata keys, which shows what a filter can use.
 	Fields []string `protobuf:"bytes,2,rep,name=fields,proto3" json:"fields,omitempty"`
 	// Counts only documents that match this filter, as in SearchRequest. It cannot use page.
@@ -403,7 +403,9 @@ type ListFacetsResponse struct {
 	// The knowledge base revision that was read.
 	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The request named no fields, and there are more metadata keys than the response lists.
-	MoreFields    bool `protobuf:"varint,4,opt,name=more_fields,json=moreFields,proto3" json:"more_fields,omitempty"`
+	MoreFields bool `protobuf:"varint,4,opt,name=more_fields,json=moreFields,proto3" json:"more_fields,omitempty"`
+	// The search for the query reached the limit of 100 hits, so the counts are lower bounds.
+	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -462,6 +464,13 @@ func (x *ListFacetsResponse) GetRevision() int64 {
 func (x *ListFacetsResponse) GetMoreFields() bool {
 	if x != nil {
 		return x.MoreFields
+	}
+	return false
+}
+
+func (x *ListFacetsResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
 	}
 	return false
 }
@@ -643,13 +652,14 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\tmaxValues\x12\x1e\n" +
 	"\x05query\x18\x05 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05query\x12+\n" +
 	"\fvalue_prefix\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\vvaluePrefix\x12,\n" +
-	"\aas_user\x18\a \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xa3\x01\n" +
+	"\aas_user\x18\a \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xbd\x01\n" +
 	"\x12ListFacetsResponse\x12)\n" +
 	"\x06facets\x18\x01 \x03(\v2\x11.granary.v1.FacetR\x06facets\x12%\n" +
 	"\x0edocument_count\x18\x02 \x01(\x05R\rdocumentCount\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12\x1f\n" +
 	"\vmore_fields\x18\x04 \x01(\bR\n" +
-	"moreFields\"\xab\x01\n" +
+	"moreFields\x12\x18\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\"\xab\x01\n" +
 	"\x05Facet\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12.\n" +
 	"\x06values\x18\x02 \x03(\v2\x16.granary.v1.FacetValueR\x06values\x12%\n" +

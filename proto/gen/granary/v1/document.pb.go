@@ -2167,7 +2167,7 @@ type ListDocumentsRequest struct {
 	Count bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	// Returns only documents that match this filter, as in SearchRequest. It cannot use page.
 	Filter string `protobuf:"bytes,120,opt,name=filter,proto3" json:"filter,omitempty"`
-	// Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+	// Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
 	// optionally followed by " desc". Documents without a value come last. Cannot be combined with
 	// order or after.
 	OrderBy       string `protobuf:"bytes,121,opt,name=order_by,json=orderBy,proto3" json:"order_by,omitempty"`

@@ -1226,7 +1226,7 @@ type TestRun struct {
 	// Number of questions that used a fallback method; see SearchResponse.fallback_used.
 	FallbackCount int32 `protobuf:"varint,13,opt,name=fallback_count,json=fallbackCount,proto3" json:"fallback_count,omitempty"`
 	// The results may be unstable: the knowledge base changed during the run, or documents were still
-	// being processed.
+	// being processed or had interim vectors.
 	Unsettled     bool          `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	Results       []*TestResult `protobuf:"bytes,15,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields

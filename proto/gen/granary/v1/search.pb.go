@@ -787,13 +787,16 @@ type SearchResponse struct {
 	// The misspelled words that were corrected, in query order. Set retrieval.typo_tolerance to false
 	// to search for the query as typed.
 	Corrections []*Correction `protobuf:"bytes,14,rep,name=corrections,proto3" json:"corrections,omitempty"`
-	// The query that was searched. Set only if there are corrections.
+	// The query with every correction in place of its word. Set only if there are corrections.
 	CorrectedQuery string `protobuf:"bytes,15,opt,name=corrected_query,json=correctedQuery,proto3" json:"corrected_query,omitempty"`
 	// The outcome for each of the request's knowledge_bases, in the same order. The call fails only if
 	// all of them fail.
 	KnowledgeBases []*SearchedKnowledgeBase `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
 	// With page_size only: the token for the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,111,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Number of documents that a local model has yet to embed. Until it is 0, the ranking is not
+	// final: they are searched with the built-in model. Not set in keyword mode.
+	InterimCount  int32 `protobuf:"varint,112,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -926,11 +929,20 @@ func (x *SearchResponse) GetNextPageToken() string {
 	return ""
 }
 
-// A misspelled word of a query, and the word that was searched instead.
+func (x *SearchResponse) GetInterimCount() int32 {
+	if x != nil {
+		return x.InterimCount
+	}
+	return 0
+}
+
+// A word of a query that seems misspelled, and the word that was probably meant.
 type Correction struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Original      string                 `protobuf:"bytes,1,opt,name=original,proto3" json:"original,omitempty"`
-	Corrected     string                 `protobuf:"bytes,2,opt,name=corrected,proto3" json:"corrected,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Original  string                 `protobuf:"bytes,1,opt,name=original,proto3" json:"original,omitempty"`
+	Corrected string                 `protobuf:"bytes,2,opt,name=corrected,proto3" json:"corrected,omitempty"`
+	// The original may be right, so it was searched too, and weighs more. Otherwise it was replaced.
+	Additional    bool `protobuf:"varint,3,opt,name=additional,proto3" json:"additional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -977,6 +989,13 @@ func (x *Correction) GetCorrected() string {
 		return x.Corrected
 	}
 	return ""
+}
+
+func (x *Correction) GetAdditional() bool {
+	if x != nil {
+		return x.Additional
+	}
+	return false
 }
 
 // The query plan of a search. All fields except hit_count are the same as in SearchResponse.
@@ -1781,7 +1800,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
 	"\ferror_reason\x18\x03 \x01(\tR\verrorReason\x12#\n" +
-	"\rerror_message\x18\x04 \x01(\tR\ferrorMessage\"\xe7\x04\n" +
+	"\rerror_message\x18\x04 \x01(\tR\ferrorMessage\"\x8c\x05\n" +
 	"\x0eSearchResponse\x12#\n" +
 	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1798,11 +1817,15 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\vcorrections\x18\x0e \x03(\v2\x16.granary.v1.CorrectionR\vcorrections\x12'\n" +
 	"\x0fcorrected_query\x18\x0f \x01(\tR\x0ecorrectedQuery\x12J\n" +
 	"\x0fknowledge_bases\x18n \x03(\v2!.granary.v1.SearchedKnowledgeBaseR\x0eknowledgeBases\x12&\n" +
-	"\x0fnext_page_token\x18o \x01(\tR\rnextPageToken\"F\n" +
+	"\x0fnext_page_token\x18o \x01(\tR\rnextPageToken\x12#\n" +
+	"\rinterim_count\x18p \x01(\x05R\finterimCount\"f\n" +
 	"\n" +
 	"Correction\x12\x1a\n" +
 	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
-	"\tcorrected\x18\x02 \x01(\tR\tcorrected\"\xa7\x02\n" +
+	"\tcorrected\x18\x02 \x01(\tR\tcorrected\x12\x1e\n" +
+	"\n" +
+	"additional\x18\x03 \x01(\bR\n" +
+	"additional\"\xa7\x02\n" +
 	"\x15ExplainSearchResponse\x12-\n" +
 	"\aexplain\x18\x01 \x01(\v2\x13.granary.v1.ExplainR\aexplain\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +

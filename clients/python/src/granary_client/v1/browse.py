@@ -60,7 +60,7 @@ class ListFacetsRequest(Message):
 
     # Format: knowledgeBases/{id} or {id}.
     knowledge_base: str = ""
-    # The fields to count by: type, language or metadata.KEY. Default: type, language and the 62
+    # The fields to count by: type, language, date or metadata.KEY. Default: type, language and the 62
     # most frequent metadata keys, which shows what a filter can use.
     fields: list[str] = []
     # Counts only documents that match this filter, as in SearchRequest. It cannot use page.
@@ -87,6 +87,8 @@ class ListFacetsResponse(Message):
     revision: int = 0
     # The request named no fields, and there are more metadata keys than the response lists.
     more_fields: bool = False
+    # The search for the query reached the limit of 100 hits, so the counts are lower bounds.
+    partial: bool = False
 
 
 class Facet(Message):

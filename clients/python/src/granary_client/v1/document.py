@@ -419,7 +419,7 @@ class ListDocumentsRequest(Message):
     count: bool = False
     # Returns only documents that match this filter, as in SearchRequest. It cannot use page.
     filter: str = ""
-    # Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+    # Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
     # optionally followed by " desc". Documents without a value come last. Cannot be combined with
     # order or after.
     order_by: str = ""

@@ -229,7 +229,7 @@ class TestRun(Message):
     # Number of questions that used a fallback method; see SearchResponse.fallback_used.
     fallback_count: int = 0
     # The results may be unstable: the knowledge base changed during the run, or documents were still
-    # being processed.
+    # being processed or had interim vectors.
     unsettled: bool = False
     results: list[TestResult] = []
 

@@ -179,20 +179,25 @@ class SearchResponse(Hits, Message):
     # The misspelled words that were corrected, in query order. Set retrieval.typo_tolerance to false
     # to search for the query as typed.
     corrections: list[Correction] = []
-    # The query that was searched. Set only if there are corrections.
+    # The query with every correction in place of its word. Set only if there are corrections.
     corrected_query: str = ""
     # The outcome for each of the request's knowledge_bases, in the same order. The call fails only if
     # all of them fail.
     knowledge_bases: list[SearchedKnowledgeBase] = []
     # With page_size only: the token for the next page. Empty on the last page.
     next_page_token: str = ""
+    # Number of documents that a local model has yet to embed. Until it is 0, the ranking is not
+    # final: they are searched with the built-in model. Not set in keyword mode.
+    interim_count: int = 0
 
 
 class Correction(Message):
-    """A misspelled word of a query, and the word that was searched instead."""
+    """A word of a query that seems misspelled, and the word that was probably meant."""
 
     original: str = ""
     corrected: str = ""
+    # The original may be right, so it was searched too, and weighs more. Otherwise it was replaced.
+    additional: bool = False
 
 
 class ExplainSearchResponse(Message):

@@ -8564,7 +8564,8 @@ type SearchPart struct {
 	// The hits of earlier pages, which are left out.
 	Seen []uint64 `protobuf:"fixed64,5,rep,packed,name=seen,proto3" json:"seen,omitempty"`
 	// Leaves out the documents that were not searchable at this revision. 0: none.
-	Revision      int64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision      int64              `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	Corrections   []*AddedCorrection `protobuf:"bytes,7,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8641,6 +8642,75 @@ func (x *SearchPart) GetRevision() int64 {
 	return 0
 }
 
+func (x *SearchPart) GetCorrections() []*AddedCorrection {
+	if x != nil {
+		return x.Corrections
+	}
+	return nil
+}
+
+// A correction that is searched besides the word of the query.
+type AddedCorrection struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Original  string                 `protobuf:"bytes,1,opt,name=original,proto3" json:"original,omitempty"`
+	Corrected string                 `protobuf:"bytes,2,opt,name=corrected,proto3" json:"corrected,omitempty"`
+	// A few documents have the original. Otherwise none has.
+	Rare          bool `protobuf:"varint,3,opt,name=rare,proto3" json:"rare,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddedCorrection) Reset() {
+	*x = AddedCorrection{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddedCorrection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddedCorrection) ProtoMessage() {}
+
+func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
+func (*AddedCorrection) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *AddedCorrection) GetOriginal() string {
+	if x != nil {
+		return x.Original
+	}
+	return ""
+}
+
+func (x *AddedCorrection) GetCorrected() string {
+	if x != nil {
+		return x.Corrected
+	}
+	return ""
+}
+
+func (x *AddedCorrection) GetRare() bool {
+	if x != nil {
+		return x.Rare
+	}
+	return false
+}
+
 // What BM25 and fusion need to know about the searched documents.
 type CorpusStatistics struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -8659,7 +8729,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8671,7 +8741,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8684,7 +8754,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -8733,14 +8803,18 @@ type SearchSurvey struct {
 	// The vector operation was charged.
 	Charged bool `protobuf:"varint,5,opt,name=charged,proto3" json:"charged,omitempty"`
 	// The query has quoted phrases, and no chunk contains one.
-	NoPhrase      bool `protobuf:"varint,6,opt,name=no_phrase,json=noPhrase,proto3" json:"no_phrase,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NoPhrase bool `protobuf:"varint,6,opt,name=no_phrase,json=noPhrase,proto3" json:"no_phrase,omitempty"`
+	// The query words that few documents have, each with a more usual spelling or "".
+	RareWords map[string]string `protobuf:"bytes,7,rep,name=rare_words,json=rareWords,proto3" json:"rare_words,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The number of documents with each rare word and each correction, up to a limit.
+	SpellingDocuments map[string]int32 `protobuf:"bytes,8,rep,name=spelling_documents,json=spellingDocuments,proto3" json:"spelling_documents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8752,7 +8826,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8765,7 +8839,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -8810,6 +8884,20 @@ func (x *SearchSurvey) GetNoPhrase() bool {
 	return false
 }
 
+func (x *SearchSurvey) GetRareWords() map[string]string {
+	if x != nil {
+		return x.RareWords
+	}
+	return nil
+}
+
+func (x *SearchSurvey) GetSpellingDocuments() map[string]int32 {
+	if x != nil {
+		return x.SpellingDocuments
+	}
+	return nil
+}
+
 // What the coordinator needs to rank a hit as its knowledge base would.
 type HitSignals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8831,7 +8919,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8843,7 +8931,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8856,7 +8944,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -8915,7 +9003,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8927,7 +9015,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8940,7 +9028,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -9610,7 +9698,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06result\"@\n" +
 	"\x0eQueryEmbedding\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\avectors\x18\x02 \x01(\fR\avectors\"\xdb\x01\n" +
+	"\avectors\x18\x02 \x01(\fR\avectors\"\x9f\x02\n" +
 	"\n" +
 	"SearchPart\x122\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x1c.granary.node.v1.SearchStageR\x05stage\x129\n" +
@@ -9618,7 +9706,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05embed\x18\x03 \x01(\bR\x05embed\x12\x18\n" +
 	"\acharged\x18\x04 \x01(\bR\acharged\x12\x12\n" +
 	"\x04seen\x18\x05 \x03(\x06R\x04seen\x12\x1a\n" +
-	"\brevision\x18\x06 \x01(\x03R\brevision\"\xa2\x02\n" +
+	"\brevision\x18\x06 \x01(\x03R\brevision\x12B\n" +
+	"\vcorrections\x18\a \x03(\v2 .granary.node.v1.AddedCorrectionR\vcorrections\"_\n" +
+	"\x0fAddedCorrection\x12\x1a\n" +
+	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
+	"\tcorrected\x18\x02 \x01(\tR\tcorrected\x12\x12\n" +
+	"\x04rare\x18\x03 \x01(\bR\x04rare\"\xa2\x02\n" +
 	"\x10CorpusStatistics\x12\x16\n" +
 	"\x06chunks\x18\x01 \x01(\x03R\x06chunks\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12T\n" +
@@ -9628,7 +9721,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0fexact_documents\x18\x05 \x01(\x05R\x0eexactDocuments\x1a>\n" +
 	"\x10FrequenciesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf4\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xaa\x05\n" +
 	"\fSearchSurvey\x129\n" +
 	"\x06corpus\x18\x01 \x01(\v2!.granary.node.v1.CorpusStatisticsR\x06corpus\x12T\n" +
 	"\runknown_words\x18\x02 \x03(\v2/.granary.node.v1.SearchSurvey.UnknownWordsEntryR\funknownWords\x12\x1a\n" +
@@ -9637,10 +9730,19 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"embeddings\x18\x04 \x03(\v2\x1f.granary.node.v1.QueryEmbeddingR\n" +
 	"embeddings\x12\x18\n" +
 	"\acharged\x18\x05 \x01(\bR\acharged\x12\x1b\n" +
-	"\tno_phrase\x18\x06 \x01(\bR\bnoPhrase\x1a?\n" +
+	"\tno_phrase\x18\x06 \x01(\bR\bnoPhrase\x12K\n" +
+	"\n" +
+	"rare_words\x18\a \x03(\v2,.granary.node.v1.SearchSurvey.RareWordsEntryR\trareWords\x12c\n" +
+	"\x12spelling_documents\x18\b \x03(\v24.granary.node.v1.SearchSurvey.SpellingDocumentsEntryR\x11spellingDocuments\x1a?\n" +
 	"\x11UnknownWordsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcc\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eRareWordsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aD\n" +
+	"\x16SpellingDocumentsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\xcc\x02\n" +
 	"\n" +
 	"HitSignals\x12.\n" +
 	"\x04date\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04date\x12\x14\n" +
@@ -9675,7 +9777,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -9751,248 +9853,251 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*TenantReply)(nil),                         // 71: granary.node.v1.TenantReply
 	(*QueryEmbedding)(nil),                      // 72: granary.node.v1.QueryEmbedding
 	(*SearchPart)(nil),                          // 73: granary.node.v1.SearchPart
-	(*CorpusStatistics)(nil),                    // 74: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 75: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 76: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 77: granary.node.v1.SearchPageToken
-	nil,                                         // 78: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 79: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 80: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 81: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 82: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 83: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 84: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 85: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 86: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 87: granary.v1.Document
-	(*v1.Event)(nil),                            // 88: granary.v1.Event
-	(*v1.Progress)(nil),                         // 89: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 90: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 91: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 92: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 93: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 94: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 95: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 96: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 97: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 98: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 99: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 100: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 101: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 102: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 103: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 104: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 105: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 106: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 107: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 108: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 109: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 110: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 111: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 112: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 113: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 114: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 115: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 116: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 117: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 118: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 119: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 120: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 121: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 122: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 123: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 124: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 125: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 126: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 127: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 128: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 129: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 130: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 131: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 132: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 133: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 134: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 135: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 136: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 137: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 138: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 139: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 140: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 141: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 142: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 143: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 144: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 145: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 146: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 147: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 148: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 149: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 150: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 151: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 152: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 153: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 154: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 155: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 156: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 157: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 158: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 159: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 160: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 161: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 162: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 163: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 164: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 165: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 166: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 167: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 168: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 169: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 170: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 171: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 172: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 173: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 174: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 175: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 176: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 177: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 178: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 179: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 180: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 181: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 182: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 183: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 184: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 185: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 186: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 187: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 188: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 189: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 190: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 191: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 192: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 193: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 194: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 195: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 196: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 197: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 198: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 199: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 200: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 201: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 202: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 203: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 204: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 205: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 206: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 207: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 208: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 209: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 210: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 211: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 212: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 213: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 214: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 215: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 216: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 217: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 218: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 219: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 220: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 221: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 222: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 223: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 224: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 225: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 226: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 227: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 228: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 229: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 230: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 231: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 232: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 233: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 234: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 235: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 236: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 237: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 238: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 239: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 240: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 241: granary.v1.File
-	(*v1.Tenant)(nil),                           // 242: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 243: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 244: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 245: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 246: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 247: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 248: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 249: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 250: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 251: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 252: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 253: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 254: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 255: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 256: granary.v1.ListWebhookDeliveriesResponse
+	(*AddedCorrection)(nil),                     // 74: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 75: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 76: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 77: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 78: granary.node.v1.SearchPageToken
+	nil,                                         // 79: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 80: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 81: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 82: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 83: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 84: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 85: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 86: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 87: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 88: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 89: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 90: granary.v1.Document
+	(*v1.Event)(nil),                            // 91: granary.v1.Event
+	(*v1.Progress)(nil),                         // 92: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 93: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 94: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 95: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 96: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 97: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 98: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 99: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 100: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 101: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 102: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 103: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 104: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 105: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 106: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 107: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 108: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 109: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 110: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 111: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 112: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 113: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 114: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 115: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 116: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 117: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 118: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 119: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 120: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 121: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 122: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 123: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 124: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 125: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 126: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 127: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 128: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 129: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 130: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 131: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 132: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 133: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 134: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 135: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 136: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 137: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 138: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 139: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 140: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 141: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 142: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 143: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 144: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 145: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 146: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 147: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 148: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 149: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 150: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 151: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 152: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 153: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 154: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 155: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 156: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 157: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 158: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 159: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 160: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 161: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 162: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 163: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 164: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 165: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 166: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 167: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 168: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 169: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 170: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 171: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 172: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 173: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 174: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 175: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 176: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 177: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 178: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 179: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 180: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 181: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 182: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 183: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 184: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 185: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 186: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 187: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 188: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 189: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 190: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 191: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 192: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 193: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 194: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 195: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 196: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 197: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 198: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 199: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 200: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 201: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 202: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 203: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 204: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 205: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 206: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 207: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 208: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 209: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 210: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 211: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 212: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 213: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 214: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 215: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 216: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 217: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 218: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 219: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 220: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 221: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 222: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 223: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 224: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 225: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 226: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 227: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 228: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 229: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 230: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 231: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 232: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 233: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 234: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 235: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 236: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 237: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 238: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 239: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 240: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 241: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 242: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 243: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 244: granary.v1.File
+	(*v1.Tenant)(nil),                           // 245: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 246: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 247: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 248: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 249: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 250: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 251: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 252: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 253: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 254: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 255: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 256: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 257: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 258: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 259: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	83,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	86,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	84,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	85,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	78,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	87,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	88,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	79,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	83,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	86,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	86,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	89,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	12,  // 13: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	87,  // 14: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	86,  // 15: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	90,  // 14: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	89,  // 15: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 16: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	83,  // 17: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	85,  // 18: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	88,  // 19: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	89,  // 20: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	79,  // 21: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	90,  // 22: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	86,  // 17: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	88,  // 18: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	91,  // 19: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	92,  // 20: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	80,  // 21: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	93,  // 22: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	25,  // 23: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	86,  // 24: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	89,  // 24: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 25: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	87,  // 26: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	91,  // 27: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	92,  // 28: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	93,  // 29: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	94,  // 30: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	95,  // 31: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	90,  // 26: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	94,  // 27: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	95,  // 28: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	96,  // 29: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	97,  // 30: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	98,  // 31: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 32: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
 	72,  // 33: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
 	73,  // 34: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	91,  // 35: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	96,  // 36: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	97,  // 37: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	98,  // 38: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	94,  // 35: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	99,  // 36: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	100, // 37: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	101, // 38: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	12,  // 39: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	99,  // 40: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	100, // 41: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	101, // 42: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	102, // 43: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	103, // 44: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	104, // 45: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	105, // 46: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	106, // 47: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	107, // 48: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	108, // 49: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	109, // 50: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	102, // 40: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	103, // 41: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	104, // 42: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	105, // 43: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	106, // 44: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	107, // 45: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	108, // 46: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	109, // 47: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	110, // 48: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	111, // 49: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	112, // 50: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	33,  // 51: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	110, // 52: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	111, // 53: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	112, // 54: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	113, // 55: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	114, // 56: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	113, // 52: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	114, // 53: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	115, // 54: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	116, // 55: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	117, // 56: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	7,   // 57: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	19,  // 58: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	22,  // 59: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
@@ -10002,240 +10107,243 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	66,  // 63: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
 	27,  // 64: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	21,  // 65: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	115, // 66: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	116, // 67: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	117, // 68: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	118, // 69: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	119, // 70: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	120, // 71: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	121, // 72: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	122, // 73: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	123, // 74: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	124, // 75: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	125, // 76: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	118, // 66: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	119, // 67: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	120, // 68: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	121, // 69: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	122, // 70: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	123, // 71: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	124, // 72: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	125, // 73: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	126, // 74: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	127, // 75: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	128, // 76: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	15,  // 77: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	126, // 78: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	127, // 79: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	128, // 80: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	129, // 81: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	130, // 82: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	131, // 83: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	132, // 84: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	133, // 85: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	134, // 86: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	129, // 78: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	130, // 79: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	131, // 80: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	132, // 81: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	133, // 82: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	134, // 83: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	135, // 84: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	136, // 85: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	137, // 86: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	16,  // 87: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	135, // 88: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	136, // 89: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	137, // 90: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	138, // 91: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	139, // 92: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	138, // 88: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	139, // 89: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	140, // 90: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	141, // 91: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	142, // 92: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	28,  // 93: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	140, // 94: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	141, // 95: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	142, // 96: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	143, // 97: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	144, // 98: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	145, // 99: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	143, // 94: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	144, // 95: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	145, // 96: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	146, // 97: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	147, // 98: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	148, // 99: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	29,  // 100: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	146, // 101: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	149, // 101: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	30,  // 102: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	147, // 103: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	148, // 104: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	150, // 103: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	151, // 104: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	35,  // 105: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	37,  // 106: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	149, // 107: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	150, // 108: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	151, // 109: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	152, // 107: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	153, // 108: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	154, // 109: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
 	18,  // 110: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	152, // 111: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	153, // 112: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	154, // 113: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	155, // 114: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	156, // 115: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	155, // 111: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	156, // 112: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	157, // 113: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	158, // 114: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	159, // 115: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
 	13,  // 116: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	157, // 117: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	160, // 117: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	14,  // 118: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	158, // 119: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	159, // 120: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	160, // 121: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	161, // 119: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	162, // 120: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	163, // 121: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
 	1,   // 122: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	75,  // 123: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	76,  // 124: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	76,  // 123: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	77,  // 124: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
 	9,   // 125: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	90,  // 126: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	93,  // 126: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	17,  // 127: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	87,  // 128: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	161, // 129: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	162, // 130: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	163, // 131: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	90,  // 128: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	164, // 129: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	165, // 130: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	166, // 131: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
 	34,  // 132: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	164, // 133: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	165, // 134: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	166, // 135: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	167, // 136: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	168, // 137: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	169, // 138: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	170, // 139: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	167, // 133: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	168, // 134: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	169, // 135: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	170, // 136: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	171, // 137: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	172, // 138: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	173, // 139: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
 	8,   // 140: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
 	20,  // 141: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
 	31,  // 142: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	171, // 143: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	172, // 144: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	173, // 145: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	174, // 146: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	175, // 147: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	176, // 148: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	177, // 149: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	178, // 150: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	179, // 151: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	180, // 152: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	181, // 153: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	182, // 154: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	183, // 155: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	92,  // 156: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	184, // 157: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	185, // 158: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	186, // 159: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	187, // 160: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	95,  // 161: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	188, // 162: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	174, // 143: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	175, // 144: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	176, // 145: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	177, // 146: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	178, // 147: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	179, // 148: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	180, // 149: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	181, // 150: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	182, // 151: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	183, // 152: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	184, // 153: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	185, // 154: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	186, // 155: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	95,  // 156: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	187, // 157: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	188, // 158: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	189, // 159: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	190, // 160: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	98,  // 161: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	191, // 162: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
 	24,  // 163: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
 	67,  // 164: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
 	36,  // 165: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
 	38,  // 166: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	189, // 167: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	190, // 168: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	191, // 169: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	192, // 170: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	193, // 171: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	194, // 172: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	195, // 173: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	196, // 174: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	197, // 175: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	198, // 176: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	199, // 177: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	200, // 178: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	201, // 179: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	192, // 167: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	193, // 168: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	194, // 169: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	195, // 170: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	196, // 171: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	197, // 172: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	198, // 173: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	199, // 174: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	200, // 175: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	201, // 176: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	202, // 177: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	203, // 178: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	204, // 179: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
 	41,  // 180: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	202, // 181: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	203, // 182: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	204, // 183: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	201, // 184: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	205, // 181: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	206, // 182: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	207, // 183: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	204, // 184: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
 	4,   // 185: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	85,  // 186: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	88,  // 186: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
 	48,  // 187: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 188: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	85,  // 189: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	205, // 190: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	206, // 191: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	88,  // 189: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	208, // 190: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	209, // 191: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
 	52,  // 192: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	85,  // 193: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	85,  // 194: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	83,  // 195: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	83,  // 196: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	88,  // 193: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	88,  // 194: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	86,  // 195: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	86,  // 196: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
 	1,   // 197: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	207, // 198: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	208, // 199: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	210, // 198: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	211, // 199: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
 	53,  // 200: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
 	54,  // 201: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
 	55,  // 202: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	209, // 203: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	212, // 203: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
 	22,  // 204: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
 	46,  // 205: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
 	51,  // 206: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
 	50,  // 207: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	210, // 208: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	211, // 209: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	212, // 210: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	213, // 211: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	213, // 208: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	214, // 209: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	215, // 210: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	216, // 211: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
 	6,   // 212: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	214, // 213: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	215, // 214: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	216, // 215: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	217, // 216: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	218, // 217: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	219, // 218: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	220, // 219: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	221, // 220: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	222, // 221: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	205, // 222: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	223, // 223: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	224, // 224: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	225, // 225: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	226, // 226: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	227, // 227: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	228, // 228: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	217, // 213: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	218, // 214: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	219, // 215: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	220, // 216: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	221, // 217: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	222, // 218: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	223, // 219: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	224, // 220: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	225, // 221: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	208, // 222: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	226, // 223: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	227, // 224: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	228, // 225: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	229, // 226: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	230, // 227: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	231, // 228: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
 	49,  // 229: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	229, // 230: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	232, // 230: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
 	56,  // 231: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	230, // 232: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	233, // 232: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
 	61,  // 233: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
 	69,  // 234: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	231, // 235: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	234, // 235: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
 	65,  // 236: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
 	60,  // 237: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
 	68,  // 238: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
 	63,  // 239: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
 	59,  // 240: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	232, // 241: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	235, // 241: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
 	43,  // 242: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	233, // 243: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	234, // 244: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	235, // 245: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	236, // 246: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	236, // 243: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	237, // 244: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	238, // 245: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	239, // 246: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
 	44,  // 247: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	237, // 248: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	238, // 249: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	239, // 250: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	240, // 248: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	241, // 249: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	242, // 250: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
 	42,  // 251: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	240, // 252: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	243, // 252: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
 	11,  // 253: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	241, // 254: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	199, // 255: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	221, // 256: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	213, // 257: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	244, // 254: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	202, // 255: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	224, // 256: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	216, // 257: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
 	9,   // 258: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	85,  // 259: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	83,  // 260: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	88,  // 259: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	86,  // 260: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
 	9,   // 261: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	242, // 262: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	245, // 262: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
 	40,  // 263: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	243, // 264: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	246, // 264: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
 	31,  // 265: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
 	47,  // 266: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	244, // 267: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	245, // 268: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	246, // 269: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	247, // 270: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	248, // 271: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	249, // 272: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	221, // 273: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	250, // 274: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	251, // 275: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	247, // 267: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	248, // 268: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	249, // 269: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	250, // 270: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	251, // 271: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	252, // 272: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	224, // 273: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	253, // 274: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	254, // 275: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
 	57,  // 276: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	252, // 277: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	255, // 277: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
 	62,  // 278: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
 	70,  // 279: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	253, // 280: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	256, // 280: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
 	64,  // 281: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
 	45,  // 282: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	254, // 283: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	255, // 284: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	256, // 285: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	257, // 283: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	258, // 284: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	259, // 285: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
 	0,   // 286: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	74,  // 287: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	80,  // 288: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	74,  // 289: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	81,  // 290: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	72,  // 291: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	85,  // 292: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	82,  // 293: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	87,  // 294: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	295, // [295:295] is the sub-list for method output_type
-	295, // [295:295] is the sub-list for method input_type
-	295, // [295:295] is the sub-list for extension type_name
-	295, // [295:295] is the sub-list for extension extendee
-	0,   // [0:295] is the sub-list for field type_name
+	75,  // 287: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	74,  // 288: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	81,  // 289: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	75,  // 290: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	82,  // 291: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	72,  // 292: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	83,  // 293: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	84,  // 294: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	88,  // 295: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	85,  // 296: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	90,  // 297: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	298, // [298:298] is the sub-list for method output_type
+	298, // [298:298] is the sub-list for method input_type
+	298, // [298:298] is the sub-list for extension type_name
+	298, // [298:298] is the sub-list for extension extendee
+	0,   // [0:298] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -10475,7 +10583,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   82,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

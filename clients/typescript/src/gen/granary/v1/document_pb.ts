@@ -1134,7 +1134,7 @@ export type ListDocumentsRequest = Message<"granary.v1.ListDocumentsRequest"> & 
   filter: string;
 
   /**
-   * Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+   * Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
    * optionally followed by " desc". Documents without a value come last. Cannot be combined with
    * order or after.
    *

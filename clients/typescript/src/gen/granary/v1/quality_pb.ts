@@ -694,7 +694,7 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
 
   /**
    * The results may be unstable: the knowledge base changed during the run, or documents were still
-   * being processed.
+   * being processed or had interim vectors.
    *
    * @generated from field: bool unsettled = 14;
    */
