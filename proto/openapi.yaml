@@ -7050,13 +7050,16 @@ components:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
     Correction:
-      description: A misspelled word of a query, and the word that was searched instead.
+      description: A word of a query that seems misspelled, and the word that was probably meant.
       type: object
       properties:
         original:
           type: string
         corrected:
           type: string
+        additional:
+          description: The original may be right, so it was searched too, and weighs more. Otherwise it was replaced.
+          type: boolean
     CreateApiKeyRequest:
       type: object
       required:
@@ -10731,7 +10734,7 @@ components:
           type: string
         orderBy:
           description: |-
-            Sorts by one field: name, title, type, language, created, updated, size or metadata.KEY,
+            Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
             optionally followed by " desc". Documents without a value come last. Cannot be combined with
             order or after.
           type: string
@@ -10825,7 +10828,7 @@ components:
           maxLength: 78
         fields:
           description: |-
-            The fields to count by: type, language or metadata.KEY. Default: type, language and the 62
+            The fields to count by: type, language, date or metadata.KEY. Default: type, language and the 62
             most frequent metadata keys, which shows what a filter can use.
           type: array
           items:
@@ -10876,6 +10879,9 @@ components:
           format: int64
         moreFields:
           description: The request named no fields, and there are more metadata keys than the response lists.
+          type: boolean
+        partial:
+          description: The search for the query reached the limit of 100 hits, so the counts are lower bounds.
           type: boolean
     ListFeedbackRequest:
       type: object
@@ -13095,7 +13101,7 @@ components:
           items:
             $ref: "#/components/schemas/Correction"
         correctedQuery:
-          description: The query that was searched. Set only if there are corrections.
+          description: The query with every correction in place of its word. Set only if there are corrections.
           type: string
         knowledgeBases:
           description: |-
@@ -13107,6 +13113,12 @@ components:
         nextPageToken:
           description: "With pageSize only: the token for the next page. Empty on the last page."
           type: string
+        interimCount:
+          description: |-
+            Number of documents that a local model has yet to embed. Until it is 0, the ranking is not
+            final: they are searched with the built-in model. Not set in keyword mode.
+          type: integer
+          format: int32
     SearchTarget:
       description: One of several knowledge bases that are searched together.
       type: object
@@ -13836,7 +13848,7 @@ components:
         unsettled:
           description: |-
             The results may be unstable: the knowledge base changed during the run, or documents were still
-            being processed.
+            being processed or had interim vectors.
           type: boolean
         results:
           type: array

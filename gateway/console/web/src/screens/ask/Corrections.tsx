@@ -5,7 +5,8 @@ import type { ReactNode } from "react";
 /** The misspelled words that a search corrected, if any. */
 export function Corrections({ found }: { found: Pick<SearchResponse, "corrections"> }): ReactNode {
   const words = found.corrections.map(
-    ({ original, corrected, additional }) => `“${original}” to “${corrected}”${additional ? " (both were searched)" : ""}`,
+    ({ original, corrected, additional }) =>
+      `“${original}” to “${corrected}”${additional ? " (both were searched)" : ""}`,
   );
   return (
     words.length > 0 && (
