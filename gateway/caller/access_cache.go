@@ -197,7 +197,7 @@ func (auth *Authenticator) refreshAccess(id accessKey, e *accessEntry) {
 	done := make(chan struct{})
 	e.refreshing = done
 	sent := auth.now()
-	auth.background.Go(func() {
+	auth.startBackground(func() {
 		ctx, cancel := context.WithTimeout(auth.base, cmp.Or(auth.cfg.AccessTimeout, accessTimeout))
 		defer cancel()
 		a, err := auth.fetchAccess(ctx, id)

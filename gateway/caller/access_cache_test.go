@@ -257,3 +257,18 @@ func TestUsesOfKeysAreToldTogetherOnceAMinute_B1(t *testing.T) {
 		}
 	})
 }
+
+// A shutdown that exceeds its deadline waits while calls still run. Only the race detector sees a failure here.
+func TestCallsMayRunConcurrentlyWithAShutdown_A8(t *testing.T) {
+	g, o, k, _ := newTestAuthenticator(t)
+	o.delay = 100 * time.Millisecond
+	var calls sync.WaitGroup
+	calls.Go(func() {
+		if _, err := g.admitKey(t.Context(), k); err != nil {
+			t.Log(err) // a stalled machine may exceed the access timeout
+		}
+	})
+	time.Sleep(20 * time.Millisecond) // a signal would order the call before the wait, and hide the race
+	g.Wait()
+	calls.Wait()
+}

@@ -30,6 +30,8 @@ type Authenticator struct {
 
 	base       context.Context // ends the background work
 	background sync.WaitGroup  // cache refreshes and reports of key usage
+	mu         sync.Mutex
+	waiting    bool // Wait has been called; guarded by mu
 
 	cache    accessCache
 	keyUsage keyUsage
@@ -40,5 +42,22 @@ func NewAuthenticator(ctx context.Context, cfg Config, log *slog.Logger) *Authen
 	return &Authenticator{cfg: cfg, log: log, now: time.Now, base: ctx}
 }
 
-// Wait waits for the background work to end.
-func (auth *Authenticator) Wait() { auth.background.Wait() }
+// Wait waits for the background work to end. Calls that outlast a shutdown may still use the authenticator.
+func (auth *Authenticator) Wait() {
+	auth.mu.Lock()
+	auth.waiting = true
+	auth.mu.Unlock()
+	auth.background.Wait()
+}
+
+// startBackground runs f in a goroutine. A WaitGroup must not grow from zero during its Wait, so later work is
+// not awaited. It finds its context canceled.
+func (auth *Authenticator) startBackground(f func()) {
+	auth.mu.Lock()
+	defer auth.mu.Unlock()
+	if auth.waiting {
+		go f()
+		return
+	}
+	auth.background.Go(f)
+}

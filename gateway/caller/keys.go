@@ -105,7 +105,7 @@ func (u *keyUsage) record(auth *Authenticator, p Principal, remote string) {
 		u.pending[p.Tenant] = append(uses, &nodev1.KeyUse{KeyId: p.KeyID, Time: timestamppb.New(now), Remote: remote})
 	}
 	if !gathering {
-		auth.background.Go(func() {
+		auth.startBackground(func() {
 			_ = rpc.Sleep(auth.base, usageBatchDelay) // cut short by a shutdown, which waits for this
 			u.flush(auth, p.Tenant)
 		})
