@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -115,7 +118,14 @@ func checkGood(t *testing.T, c clients, names map[string]string) {
 // Hostile input (A2, C2, C4, D6): whatever is uploaded ends, with a stable reason if it is refused;
 // memory stays bounded; the server goes on answering; no other document suffers.
 func TestHostileFilesHarmNobody(t *testing.T) {
-	s := start(t, t.TempDir(), freePort(t), "--config", writeConfig(t, hostileConfig))
+	// The first PDF compiles the PDF module, which can exceed the shortened time limits on a busy machine.
+	// So the server starts with the default limits.
+	data := t.TempDir()
+	cache := filepath.Join(data, "cache")
+	if err := errors.Join(os.Mkdir(cache, 0o700), os.Symlink(parsetest.CacheDir(), filepath.Join(cache, "pdf"))); err != nil {
+		t.Fatal(err)
+	}
+	s := start(t, data, freePort(t))
 	t.Cleanup(func() {
 		if s.cmd.ProcessState == nil { // a check gave up
 			s.kill()
@@ -126,9 +136,12 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := addGood(t, c, "before")
-	c.awaitAll(t, "hostile", time.Minute)
+	c.awaitAll(t, "hostile", 5*time.Minute)
+	s.stop()
+	s = start(t, data, s.addr, "--config", writeConfig(t, hostileConfig))
+	c = s.clients()
 	checkGood(t, c, before)
-	set := hostileSet(t, testing.Short())
+	set := hostileSet(t, testsize.Of(false, true))
 
 	m := s.meter()
 	p := s.probe(before)

@@ -21,6 +21,7 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 	"granary.dev/granary/internal/pipeline/sandbox"
 )
 
@@ -38,7 +39,7 @@ func TestMain(m *testing.M) {
 
 func newPool(t *testing.T) *sandbox.Pool {
 	t.Helper()
-	p, err := sandbox.NewPool(sandbox.Config{})
+	p, err := sandbox.NewPool(sandbox.Config{CacheDir: parsetest.CacheDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,4 +7,6 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-func TestMain(m *testing.M) { os.Exit(parsetest.Main(m, New(Options{}))) }
+func TestMain(m *testing.M) {
+	os.Exit(parsetest.Main(m, New(Options{CacheDir: parsetest.CacheDir()})))
+}

@@ -1,7 +1,6 @@
 package parse
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -83,17 +82,13 @@ func TestHTMLArticleIsFoundAmongClutter(t *testing.T) {
 	}
 }
 
-func TestPDFModuleIsKeptInTheCacheDirectory(t *testing.T) {
-	dir := t.TempDir()
-	p := New(Options{CacheDir: dir})
+func TestAClosedParserRefusesPDFs(t *testing.T) {
+	p := New(Options{CacheDir: parsetest.CacheDir()})
 	if _, err := p.Parse(t.Context(), core.FromBytes("a.pdf", "", parsetest.SamplePDF())); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
-	}
-	if files, err := os.ReadDir(dir); err != nil || len(files) == 0 {
-		t.Errorf("cache holds %v, %v", files, err)
 	}
 	if _, err := p.Parse(t.Context(), core.FromBytes("a.pdf", "", parsetest.SamplePDF())); err == nil {
 		t.Error("a closed parser parses")

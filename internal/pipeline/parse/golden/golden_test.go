@@ -18,7 +18,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-func TestMain(m *testing.M) { os.Exit(parsetest.Main(m, parse.New(parse.Options{}))) }
+func TestMain(m *testing.M) {
+	os.Exit(parsetest.Main(m, parse.New(parse.Options{CacheDir: parsetest.CacheDir()})))
+}
 
 func read(t testing.TB, name string) []byte {
 	data, err := os.ReadFile(filepath.Join("testdata", name))

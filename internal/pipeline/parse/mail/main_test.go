@@ -8,4 +8,6 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-func TestMain(m *testing.M) { os.Exit(parsetest.Main(m, parse.New(parse.Options{}))) }
+func TestMain(m *testing.M) {
+	os.Exit(parsetest.Main(m, parse.New(parse.Options{CacheDir: parsetest.CacheDir()})))
+}
