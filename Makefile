@@ -58,7 +58,7 @@ test-mcp: ## Ask a server with each package for assistants, those for Python inc
 
 .PHONY: test-console
 test-console: ## Run the browser tests at both widths in both colour schemes, with screenshots
-	CONSOLE_TEST_QUICK=0 $(GO) test -count 1 -vet=off -timeout 30m -v -run TestTheConsole ./deploy/e2e
+	GRANARY_TEST_LONG=1 CONSOLE_TEST_QUICK=0 $(GO) test -count 1 -vet=off -timeout 30m -v -run TestTheConsole ./deploy/e2e
 
 .PHONY: test-short
 test-short: ## Run the quick tests: no cluster, database or second program, no race detector

@@ -145,6 +145,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 
 // C2: the same of documents.
 func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
+	testsize.Long(t)
 	testsize.Large(t)
 	t.Parallel()
 	bubble(t, setup{}, func(t *testing.T, w *world) {

@@ -8,11 +8,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go}
+export GRANARY_TEST_LONG=1
 if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 	export GRANARY_TEST_REQUIRE_POSTGRES=1
 fi
 if [ -z "${CHAOS_RUN:-}" ]; then
 	"$GO" test ./cmd/internal/node -count=1 -v -timeout 30m -run 'EvictsNobody|ComesAndGoes' -outages=20
 fi
-exec "$GO" test ./deploy/e2e -count=1 -v -timeout 3h -run "${CHAOS_RUN:-^Test(Cluster|ServicesThatComeAndGo|KilledServer|NothingIsFound|OneOfAThousand)}" \
+exec "$GO" test ./deploy/e2e -count=1 -v -timeout 3h -run "${CHAOS_RUN:-^Test(Cluster|ServicesThatComeAndGo|KilledServer|NothingIsFound|OneOfManyUploads)}" \
 	-chaos.faults="${CHAOS_FAULTS:-1000}" -chaos.seed="${CHAOS_SEED:-0}"

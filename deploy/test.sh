@@ -168,14 +168,14 @@ run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
 run go test "${flags[@]}" $(packages ./cmd/internal/node ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
 
 # The race detector makes a test five times slower. The long tier pays that for all packages except those that
-# start no goroutine. The default tier pays it for the concurrent parts, and for the concurrent tests of whole systems.
+# start no goroutine. The default tier pays it for the concurrent parts, and for the concurrent tests of grains, the index and a store.
 if [ -n "${GRANARY_TEST_LONG:-}" ]; then
 	sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
 	run env "${race[@]}" "${flags[@]}" $(packages ./cmd/internal/node ./actors ./... | grep -vE "$sequential")
 else
 	run env "${race[@]}" "${flags[@]}" ./cluster ./cluster/transport ./actors/{grain,ingest,ratelimit,sched,supervise,webhook} \
-		./gateway/{audit,auth} ./internal/{breaker,cache}
-	run env "${race[@]}" "${flags[@]}" -run 'AtOnce|Concurren|Parallel|_(A1|E5)' ./cmd/internal/node ./actors ./gateway ./internal/search
+		./gateway/{audit,auth,caller} ./internal/{breaker,cache}
+	run env "${race[@]}" "${flags[@]}" -run 'AtOnce|Concurren|Conformance|Parallel|While|_(A1|E5)' ./actors ./internal/search ./storage/embedded
 fi
 wait "$beside" || failed=1
 trap - EXIT

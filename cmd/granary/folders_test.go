@@ -17,10 +17,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// tried is how many series of changes the test plays; each has its number as seed.
-const tried = 4
+	"granary.dev/granary/internal/testsize"
+)
 
 // K1, K2: whatever is done to folders, adding one gives each of its files the document of its
 // own that it has now, and syncing one leaves no other, also after a sync that was cut off.
@@ -28,7 +27,7 @@ const tried = 4
 func TestFoldersAndKnowledgeBaseAgree_K1_K2(t *testing.T) {
 	data := t.TempDir()
 	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--tier", "unlimited")
-	for seed := range tried {
+	for seed := range testsize.Of(4, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			f := &folders{t: t, s: s, kb: fmt.Sprint("kb-", seed), root: t.TempDir(), r: rand.New(rand.NewPCG(uint64(seed), 0))}
 			s.run("dev", "kb", "create", f.kb)

@@ -104,6 +104,9 @@ func TestFirstReleasesDataOpens_I5(t *testing.T) {
 	}
 	for name, open := range map[string]opened{"folder": openFolder, "database": openDatabase, "archives": openArchives} {
 		t.Run(name, func(t *testing.T) {
+			if name == "database" {
+				testsize.Long(t) // the later releases' databases are upgraded in both tiers
+			}
 			s := open(t, today)
 			s.settle()
 			s.compare(name)

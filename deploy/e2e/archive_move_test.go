@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	format "granary.dev/granary/gateway/archive"
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -90,10 +91,8 @@ func (s shell) exported(kb string) *archivedKB {
 // a server on PostgreSQL imports; exported there again it is the same, field by field, and
 // found alike.
 func TestArchivesMoveBetweenStores_I3(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	lone := start(t, t.TempDir(), freePort(t))
 	t.Cleanup(func() { lone.stop() })
 	c := newCluster(t, clusterOptions{nodes: 1, seed: 1})

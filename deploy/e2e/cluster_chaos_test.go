@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -330,13 +331,10 @@ func quantiles(name string, d []time.Duration) string {
 // before, and all work ends.
 func TestClusterUnderProcessFaultsLosesNothing_A4_E5(t *testing.T) {
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
-	nodes, lanes, freeze := 4, 2, 8*time.Second
+	nodes, lanes, freeze := testsize.Of(4, 3), 2, testsize.Of(8*time.Second, 5*time.Second)
 	if longForm() {
 		nodes, lanes, freeze = 5, 3, 30*time.Second
 	}
 	c := newCluster(t, clusterOptions{nodes: nodes, seed: seedOf(t)})
-	newChaos(t, c, newNemesis(c, lanes, c.processFaults(freeze))).run(faultsOf(10, .6))
+	newChaos(t, c, newNemesis(c, lanes, c.processFaults(freeze))).run(faultsOf(testsize.Of(10, 8), .6))
 }

@@ -6,10 +6,13 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/testsize"
 )
 
 // The cuts must cut, each link by itself, or the tests behind them prove nothing.
 func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
 	n := newNetwork(t, 3)
 	for _, host := range []string{"n1", "n2"} {

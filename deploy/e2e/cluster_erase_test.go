@@ -19,6 +19,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -194,9 +195,6 @@ func (w *watchers) reading() error {
 // no node, and not by "not modified" either.
 func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	operators, users := c.parties(t, "acme")
 	_, of := tokens(t, filepath.Join(c.dir, "key"), "acme")
@@ -244,10 +242,8 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 // I3: with several nodes on one database the owner is killed at steps of an erasure; another
 // ends it, with one receipt, and nothing is left in the store or to the next of the name.
 func TestErasureOutlivesItsOwnerKilledOnTheWay_I3(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1, crash: true})
 	operators, users := c.parties(t, "acme")
 	key := users[0].receiptKey(t)

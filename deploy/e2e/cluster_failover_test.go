@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/testsize"
 )
 
 // balancer is what stands in front of a cluster: it asks each node a few times
@@ -218,10 +220,8 @@ func (tr *traffic) writeTimes(moved map[window][]base) (slowest, calm []time.Dur
 // E5: the knowledge bases of a killed node serve elsewhere within seconds, and
 // nothing acknowledged is lost.
 func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	kills, kbs, think := 2, 4, 400*time.Millisecond
 	if longForm() {
 		kills, kbs, think = 30, 8, 50*time.Millisecond
@@ -260,10 +260,8 @@ func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 // H3, A4: all nodes are restarted in turn under load, behind a load balancer
 // that repeats only what it never sent; no request fails.
 func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	rounds, kbs, think := 1, 4, 300*time.Millisecond
 	if longForm() {
 		rounds, kbs, think = 5, 8, 50*time.Millisecond
@@ -320,9 +318,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 // P7: a machine with four times the work it has processors for is slow, and no
 // node is taken for dead.
 func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
+	testsize.Long(t)
 	lasts := 7 * time.Second // more than two leases
 	if longForm() {
 		lasts = 10 * time.Minute

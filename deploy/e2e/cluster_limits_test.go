@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -149,10 +150,8 @@ const (
 // more runs than its limit, nor more calls than its limit and credit; a stranger's ids are answered like unknown
 // ones; and afterwards all places are free and no counter has drifted.
 func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	l := newLimited(t)
 	archive, questions := l.archive(), l.questions()
 	for _, q := range questions {

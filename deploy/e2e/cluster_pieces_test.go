@@ -2,14 +2,16 @@
 
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"granary.dev/granary/internal/testsize"
+)
 
 // A2, A4, E5; INV1–INV10, INV13, INV14: the same, when the network falls apart in every way it can.
 func TestClusterInPiecesLosesNothing_A4_E5(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	nodes, lanes := 3, 2
 	if longForm() {
 		nodes, lanes = 4, 3

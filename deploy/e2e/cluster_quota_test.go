@@ -13,12 +13,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C2, B4: of a thousand uploads through three nodes with one place left, or room for
+// C2, B4: of many uploads through three nodes with one place left, or room for
 // exactly one, exactly one wins, while a node is killed; a recount finds no drift.
-func TestOneOfAThousandUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
+func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 	sideBySide(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	who := c.tenants(t, 2)
@@ -31,6 +32,7 @@ func TestOneOfAThousandUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 		t.Fatal(err)
 	}
 	const size = 2000
+	uploads := testsize.Of(1000, 200)
 	for i, limits := range []*v1.TenantLimits{{DocumentsPerKnowledgeBase: 1}, {StorageBytes: size}} {
 		reason := []string{"DOCUMENT_LIMIT", "STORAGE_LIMIT"}[i]
 		operator := c.client(tenant{name: who[i].name, token: token.Reveal(), marker: who[i].marker}, who, &leaks{})
@@ -39,8 +41,8 @@ func TestOneOfAThousandUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 		defer mine.close()
 		operator.insist(t, "TenantAdminService/CreateTenant", "", &v1.CreateTenantRequest{TenantId: who[i].name, LimitOverrides: limits}, &v1.CreateTenantResponse{})
 		mine.insist(t, "KnowledgeBaseService/CreateKnowledgeBase", "create", &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "last"}, &v1.CreateKnowledgeBaseResponse{})
-		won, lost := mine.rush(t, 1000, size, reason, func() { _ = c.members[i].kill() })
-		if won != 1 || lost != 999 {
+		won, lost := mine.rush(t, uploads, size, reason, func() { _ = c.members[i].kill() })
+		if won != 1 || lost != uploads-1 {
 			t.Errorf("%s: %d won, %d lost", reason, won, lost)
 		}
 		recount := &v1.RecountUsageResponse{}

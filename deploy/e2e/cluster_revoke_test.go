@@ -24,6 +24,7 @@ import (
 
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -42,9 +43,6 @@ type hardship struct {
 // after that second is shown on no open stream.
 func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	r := newRevocations(t, c)
 	for i, h := range []hardship{
@@ -54,7 +52,12 @@ func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
 		{name: "the owner stands still", freeze: 2, awake: 2 * time.Second},
 		{name: "the owner is killed after it", kill: true},
 	} {
-		t.Run(h.name, func(t *testing.T) { r.run(t, i+1, h) })
+		t.Run(h.name, func(t *testing.T) {
+			if h.freeze == 3 {
+				testsize.Long(t)
+			}
+			r.run(t, i+1, h)
+		})
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -36,10 +37,8 @@ func planned(ctx context.Context, c granaryv1connect.ClusterServiceClient) (*v1.
 // G1, G3: a cluster under load that has a node too many says so. That node is drained and
 // stopped, as granary-autoscaler and Kubernetes do it, and no request fails.
 func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
 	c := newCluster(t, clusterOptions{nodes: 4, seed: seedOf(t), config: behindBalancer})
 	stalls := watchStalls(t)
 	front := newBalancer(c)

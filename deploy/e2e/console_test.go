@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"granary.dev/granary/internal/testsize"
 )
 
 // The tests of gateway/console/web/e2e, in Chromium, over the console that is embedded in the binary.
@@ -27,6 +29,7 @@ func TestTheConsole_J1_J3(t *testing.T) {
 	}
 	python := filepath.Join(root, "clients", "python", "src") + string(os.PathListSeparator) + pythonTools(t, "clients").dir
 	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test", "--workers=2")
+	c.Args = append(c.Args, testsize.Of(nil, []string{"--grep-invert=@long"})...)
 	c.Dir = filepath.Join(root, "gateway", "console", "web")
 	c.Env = append(os.Environ(), "CONSOLE_TEST_BINARY="+binary, "CONSOLE_TEST_QUICK="+cmp.Or(os.Getenv("CONSOLE_TEST_QUICK"), "1"),
 		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")

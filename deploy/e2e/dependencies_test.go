@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/redistest"
@@ -277,7 +278,7 @@ func (a *addedAndAsked) ask(ctx context.Context, r *rand.Rand) {
 // weaker ones say so, and everything goes on by itself. The long form does so 20 times each.
 func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 	sideBySide(t)
-	rounds := 2
+	rounds := testsize.Of(2, 1)
 	if longForm() {
 		rounds = 20
 	}

@@ -24,6 +24,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	_ "modernc.org/sqlite" // the test looks into the store behind the server's back
 
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -260,7 +261,8 @@ func pendingWork(t *testing.T, data string) int {
 // acknowledged, doubles nothing, strands nothing.
 func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 	sideBySide(t)
-	kills, count := 10, 100
+	kills := testsize.Of(10, 4)
+	count := 10 * kills
 	if longForm() {
 		kills, count = 20, 200
 	}

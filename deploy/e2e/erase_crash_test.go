@@ -17,6 +17,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -264,10 +265,8 @@ const mostSteps = 80
 // with one receipt that verifies; nothing is found, listed or stored, and whoever takes the
 // name sees nothing.
 func TestEraseOutlivesAKillAtEachStep_I3(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("kills dozens of processes")
-	}
 	if _, err := crashBinary(); err != nil {
 		t.Fatal(err)
 	}

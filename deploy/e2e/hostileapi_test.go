@@ -146,10 +146,7 @@ func TestHostileRequestsAreRefusedClearly(t *testing.T) {
 	sideBySide(t)
 	s, c, good := apiServer(t)
 	m := s.meter()
-	loris := func(*testing.T) {}
-	if !testing.Short() { // it takes the server's 10 s
-		loris = s.slowLoris(t)
-	}
+	loris := s.slowLoris(t)
 	for name, call := range hostileCalls(good) {
 		t.Run(name, func(t *testing.T) {
 			before := cpuTime(m.pid)

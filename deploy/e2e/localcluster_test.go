@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -131,10 +132,8 @@ func awaitGone(t *testing.T, pids map[string]int) {
 }
 
 func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("several processes")
-	}
 	_, err := postgresTemplate()
 	pgtest.SkipWithout(t, err)
 	base, err := os.MkdirTemp("", "granary-local-") // PostgreSQL's account may have to enter it

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/pgtest"
 )
@@ -57,7 +58,7 @@ func TestFailoverToALaggingStandbyLosesNothingElse_O2(t *testing.T) {
 	rounds := *rewindFailovers
 	if rounds == 0 {
 		t.Parallel()
-		rounds = 2
+		rounds = testsize.Of(2, 1)
 	}
 	seed := max(*chaosSeed, 1)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: seed, standby: true, config: withoutExtras})

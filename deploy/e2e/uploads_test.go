@@ -11,16 +11,15 @@ import (
 	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // A document of a small tenant has at most 64 MiB, by either way of uploading, and the last byte
 // too many is refused by name (A2).
 func TestUploadsEndAt64MiB(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("sends 260 MB")
-	}
 	s, c, good := apiServer(t, "--tier", "starter")
 	m := s.meter()
 	const size = 64 << 20

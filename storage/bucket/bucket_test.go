@@ -20,6 +20,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3/s3test"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
@@ -29,6 +30,9 @@ import (
 func TestConformance_O3(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
+			if kind == "postgres" {
+				testsize.Long(t)
+			}
 			storagetest.RunBlobs(t, func(t *testing.T) storagetest.Stores {
 				w := newWorld(t, kind)
 				return storagetest.Stores{Journal: w.store, Blobs: w.store}

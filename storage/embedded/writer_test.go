@@ -244,6 +244,7 @@ func TestLogStaysBoundedWhileWritesGoOn(t *testing.T) {
 }
 
 func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
+	testsize.Long(t)
 	testsize.Large(t)
 	dir := t.TempDir()
 	s := openAt(t, dir, nil)

@@ -220,7 +220,12 @@ func TestINV1_NoStaleWriteBecomesVisibleAfterTheNewOwnerHasReplayed(t *testing.T
 		{"alone", journal.Claim{Node: "old"}, journal.Claim{Node: "new"}},
 		{"in a cluster", journal.Claim{Node: "old#1", View: v.Version}, longPlaced(v, "new")},
 	} {
-		t.Run(way.name, func(t *testing.T) { playTakeovers(t, s, way.old, way.new) })
+		t.Run(way.name, func(t *testing.T) {
+			if way.old.View == 0 {
+				testsize.Long(t)
+			}
+			playTakeovers(t, s, way.old, way.new)
+		})
 	}
 }
 

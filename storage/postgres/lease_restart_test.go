@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 
@@ -66,6 +67,7 @@ func (k *keeper) note(sent time.Time, version int64, err error) error {
 }
 
 func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T) {
+	testsize.Long(t)
 	srv := ownServer(t, pgtest.Options{Fsync: true})
 	s := openPatient(t, srv.URL("postgres"), patience)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -54,6 +54,7 @@ const analyzedEmpty = "analyzed while empty"
 
 // O3: whatever the statistics say, no statement reads more rows of a tenant's table than it needs.
 func TestO3_NoPlanDependsOnStatistics(t *testing.T) {
+	testsize.Long(t)
 	testsize.Large(t)
 	s := openAt(t, ownServer(t, pgtest.Options{Settings: []string{"autovacuum=off", "allow_in_place_tablespaces=on"}}).URL("postgres"))
 	p := &planChecker{t: t, store: s, waste: make(map[[2]string]string)}

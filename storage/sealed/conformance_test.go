@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/pgtest"
@@ -148,6 +149,7 @@ func TestConformance(t *testing.T) {
 		}, options)
 	})
 	t.Run("postgres", func(t *testing.T) {
+		testsize.Long(t)
 		url, reset := shared.ReusableDatabase(t)
 		w := &world{master: newMaster(t), url: url}
 		inner := w.inner(t).(*postgres.Store)

@@ -138,15 +138,19 @@ func forgeries() []forgery {
 func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 	testsize.Large(t)
 	for _, f := range forgeries() {
-		onEach(t, func(t *testing.T, w *world) {
-			kind, plain, text := "embedded", "BLOB", "TEXT"
-			if w.url != "" {
-				kind, plain, text = "postgres", "bytea", "bytea"
-			}
+		for kind, newWorld := range worlds {
 			if f.only != "" && f.only != kind {
-				return
+				continue
 			}
-			t.Run(f.name, func(t *testing.T) {
+			t.Run(kind+"/"+f.name, func(t *testing.T) {
+				plain, text := "BLOB", "TEXT"
+				if kind == "postgres" {
+					plain, text = "bytea", "bytea"
+					if f.only == "" {
+						testsize.Long(t)
+					}
+				}
+				w := newWorld(t)
 				s := w.open(t)
 				p := plant(t, s, "acme", "handbook")
 				others := []*planted{plant(t, s, "acme", "other"), plant(t, s, "rival", "handbook")}
@@ -172,7 +176,7 @@ func TestI2_ForgedRowsAreNoticed(t *testing.T) {
 					t.Errorf("nothing was counted: %+v", st)
 				}
 			})
-		})
+		}
 	}
 }
 

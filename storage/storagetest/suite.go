@@ -49,8 +49,8 @@ type Stores struct {
 
 // Options sizes the concurrent tests; zero values take the defaults.
 type Options struct {
-	Writers int           // concurrent writers, default 64
-	Commits int           // commits each of them tries, default 50
+	Writers int           // concurrent writers, default 64 in the long tier, else 16
+	Commits int           // commits each of them tries, default 50 in the long tier, else 20
 	Timeout time.Duration // for one test, default one minute
 }
 
@@ -73,10 +73,10 @@ var several = []string{"Audit", "Concurrency", "FencedBulk", "Keys", "Snapshots"
 func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 	t.Helper()
 	if opts.Writers == 0 {
-		opts.Writers = 64
+		opts.Writers = testsize.Of(64, 16)
 	}
 	if opts.Commits == 0 {
-		opts.Commits = 50
+		opts.Commits = testsize.Of(50, 20)
 	}
 	if opts.Timeout == 0 {
 		opts.Timeout = time.Minute

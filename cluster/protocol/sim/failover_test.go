@@ -6,15 +6,14 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/testsize"
 )
 
 // The time a knowledge base cannot be written to after its owner was killed, by
 // the protocol alone: no process has to start, nothing has to be loaded. What is
 // asserted is the goal of a whole cluster, P7.
 func TestWritesGoOnSecondsAfterTheOwnerIsKilled_P7_E5(t *testing.T) {
-	if testing.Short() {
-		t.Skip("measures")
-	}
+	testsize.Long(t)
 	for _, c := range []struct {
 		nodes      int
 		ttl, renew time.Duration

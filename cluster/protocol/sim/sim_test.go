@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/testsize"
 )
 
 var (
@@ -19,8 +21,8 @@ var (
 )
 
 const (
-	usualSchedules = 10_000
-	shortSchedules = 1_000
+	longSchedules  = 10_000
+	usualSchedules = 1_000
 )
 
 func TestEveryScheduleKeepsTheInvariants_A3_E5(t *testing.T) {
@@ -28,19 +30,16 @@ func TestEveryScheduleKeepsTheInvariants_A3_E5(t *testing.T) {
 		replay(t, *seedFlag)
 		return
 	}
-	n := uint64(usualSchedules)
-	switch {
-	case *countFlag > 0:
+	n := testsize.Of[uint64](longSchedules, usualSchedules)
+	if *countFlag > 0 {
 		n = *countFlag
-	case testing.Short():
-		n = shortSchedules
 	}
 	began := time.Now()
 	total, bad := play(*fromFlag, n)
 	took := time.Since(began)
 	t.Logf("%d schedules in %v, %.0f per second", n, took.Round(time.Millisecond), float64(n)/took.Seconds())
 	t.Logf("%+v", total)
-	if n >= shortSchedules {
+	if n >= usualSchedules {
 		mustHaveHappened(t, total)
 	}
 	for i, r := range bad {

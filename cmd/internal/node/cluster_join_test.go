@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed/sealedtest"
 )
@@ -23,7 +24,7 @@ import (
 func load(c *nodetest.Cluster, retry bool, through ...*nodetest.Member) *nodetest.Load {
 	var kbs []string
 	for _, m := range c.Nodes {
-		kbs = append(kbs, c.KBs(m, "dev", "load-"+m.Name, 2)...)
+		kbs = append(kbs, c.KBs(m, "dev", "load-"+m.Name, testsize.Of(2, 1))...)
 	}
 	return c.Load(kbs, retry, through...)
 }

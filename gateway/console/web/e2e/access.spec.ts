@@ -33,7 +33,7 @@ test("a key is made and revoked by keyboard, and shown once (J1, J3)", async ({ 
   await expect(() => expect(holder.call("AccessService/WhoAmI")).rejects.toThrow(/unauthenticated/)).toPass();
 });
 
-test("workspaces and roles are made, changed and removed (J1)", async ({ page, open, admin }) => {
+test("workspaces and roles are made, changed and removed (J1) @long", async ({ page, open, admin }) => {
   await open("/access/workspaces?dialog=new");
   await page.getByRole("textbox", { name: "ID" }).fill("legal");
   await confirm(page, "Create workspace");
@@ -69,7 +69,7 @@ test("workspaces and roles are made, changed and removed (J1)", async ({ page, o
   await expect(rows(page, "Workspaces")).toHaveCount(1);
 });
 
-test("each role is offered what it may do (J1)", async ({ page, open, admin, server }) => {
+test("each role is offered what it may do (J1) @long", async ({ page, open, admin, server }) => {
   await admin.kb("handbook", { "hours.md": "The office opens at nine." });
   await open("/access/keys", { tenant: server.caller(admin.tenant, "viewer") });
   await expect(page.getByText("You do not have permission to view this")).toBeVisible();
@@ -96,7 +96,7 @@ test("each role is offered what it may do (J1)", async ({ page, open, admin, ser
   }
 });
 
-test("the audit is paged, filtered and exported, and verifying finds a changed record (J1)", async ({
+test("the audit is paged, filtered and exported, and verifying finds a changed record (J1) @long", async ({
   page,
   open,
   admin,
@@ -134,7 +134,10 @@ test("the audit is paged, filtered and exported, and verifying finds a changed r
   await expect(rows(page, "Integrity problems").first()).toContainText("accesses/");
 });
 
-test("a webhook gets signed messages, and its deliveries are shown and sent again (J1)", async ({ page, open }) => {
+test("a webhook gets signed messages, and its deliveries are shown and sent again (J1) @long", async ({
+  page,
+  open,
+}) => {
   const got: { headers: IncomingHttpHeaders; body: string }[] = [];
   let status = 500;
   const receive: RequestListener = async (request, response) => {

@@ -57,7 +57,7 @@ test("L5: several knowledge bases are searched with a recency boost, page by pag
   await expect(page.getByRole("button", { name: "More results" })).toBeHidden();
 });
 
-test("N3: a search as of a revision does not find what came later", async ({ page, open }) => {
+test("N3: a search as of a revision does not find what came later @long", async ({ page, open }) => {
   await open("/kbs/handbook/ask?q=soup"); // the address of earlier releases
   await expect(page.getByRole("article")).toHaveCount(3);
   await page.getByLabel("As of revision").fill("1");
@@ -70,7 +70,7 @@ test("N3: a search as of a revision does not find what came later", async ({ pag
   await expect(page.getByText("provider: ollama")).toBeVisible();
 });
 
-test("J1: two settings stand side by side, and a wrong filter says why", async ({ page, open }) => {
+test("J1: two settings stand side by side, and a wrong filter says why @long", async ({ page, open }) => {
   await open("/kbs/handbook/search?q=soup");
   await page.getByRole("button", { name: "Compare settings" }).click();
   await page.reload();
@@ -92,7 +92,7 @@ for (const [label, program] of [
   ["MCP", "sh"],
   ["Python", "python3"],
 ] as const) {
-  test(`J1: what is copied as ${label} asks the same`, async ({ page, admin, open }) => {
+  test(`J1: what is copied as ${label} asks the same @long`, async ({ page, admin, open }) => {
     test.skip(label === "Python" && !env.PYTHONPATH, "make test brings the client for Python");
     const q = 'it\'s "soup" $(echo no) 100% & \\ 🍮';
     await open(

@@ -201,7 +201,7 @@ isolatedTest("L3 M3: two users of the example's widget get answers from their ow
   });
 });
 
-test("L3: without an LLM the widget is a search box, which suggests, and replaces a rejected token", async ({
+test("L3: without an LLM the widget is a search box, which suggests, and replaces a rejected token @long", async ({
   page,
   admin,
 }) => {

@@ -34,7 +34,7 @@ const test = base.extend<{ cluster: Cluster }>({
   },
 });
 
-test("each node shows the map, which follows a relocation, a drain and a crash (J1, J3)", async ({
+test("each node shows the map, which follows a relocation, a drain and a crash (J1, J3) @long", async ({
   page,
   open,
   cluster,
@@ -132,7 +132,7 @@ test("a single server shows what it has, offers no moves, and manages tenants (J
   await expect(row).toContainText("active");
 });
 
-test("a document that was given up is listed and processed again (J1)", async ({ page, open }) => {
+test("a document that was given up is listed and processed again (J1) @long", async ({ page, open }) => {
   const crashes = 5;
   let fetches = 0;
   const site: RequestListener = (_, response) =>
@@ -162,7 +162,7 @@ test("a document that was given up is listed and processed again (J1)", async ({
   });
 });
 
-test("a model that fails shows as a breaker, and holds a generation up until it is back (J1)", async ({
+test("a model that fails shows as a breaker, and holds a generation up until it is back (J1) @long", async ({
   page,
   open,
 }) => {

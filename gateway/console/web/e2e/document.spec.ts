@@ -63,7 +63,7 @@ test("J1: text and chunks mark each other, by bytes, far into a long document", 
   await expect(pane(page, "Text")).toContainText("Raum 107 ");
 });
 
-test("J1: a citation in a PDF is marked on its page", async ({ page, admin, open }) => {
+test("J1: a citation in a PDF is marked on its page @long", async ({ page, admin, open }) => {
   const goods = ["wheat", "barley", "oats", "rye", "millet", "spelt", "maize"];
   const line = (p: number, n: number) =>
     `Silo ${p}-${n} of the ${["north", "Zürich", "river"][p]} yard takes ${goods[n % 7]}, up to ${37 * n + p} tonnes in a year.`;
@@ -99,7 +99,7 @@ test("J1: a citation in a PDF is marked on its page", async ({ page, admin, open
   expect(readFileSync(await downloaded(page, "Download")).equals(pdf)).toBe(true);
 });
 
-test("J1: what MCP cites leads here, and says so when its version is replaced", async ({
+test("J1: what MCP cites leads here, and says so when its version is replaced @long", async ({
   page,
   admin,
   server,
@@ -145,7 +145,7 @@ test("J1: what MCP cites leads here, and says so when its version is replaced", 
   await looksRight(page, "document-details");
 });
 
-test("J1: stages, tries and the error of each version", async ({ page, open }) => {
+test("J1: stages, tries and the error of each version @long", async ({ page, open }) => {
   const statuses = [503, 404];
   const site = createServer((_, response) =>
     response.writeHead(statuses.shift() ?? 200, { "Content-Type": "text/plain" }).end("Open at eight."),
@@ -180,7 +180,7 @@ test("J1: stages, tries and the error of each version", async ({ page, open }) =
   }
 });
 
-test("J1: a deleted document leaves a receipt that the program verifies", async ({ page, admin, open }) => {
+test("J1: a deleted document leaves a receipt that the program verifies @long", async ({ page, admin, open }) => {
   await admin.kb("notes", { hours: "The office opens at eight.", other: "Keys are at the desk." });
   await open(`${at}/hours`);
   await tabTo(page.getByRole("button", { name: "Delete" }), "Enter");

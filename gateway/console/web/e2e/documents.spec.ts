@@ -35,7 +35,7 @@ async function drop(page: Page, ...files: string[]): Promise<void> {
   }
 }
 
-test("J1: folders are dropped, updated and kept apart, and a large file arrives whole", async ({
+test("J1: folders are dropped, updated and kept apart, and a large file arrives whole @long", async ({
   page,
   open,
   admin,
@@ -120,7 +120,7 @@ test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard"
   await expect(page.getByRole("checkbox").or(button(page, "Choose files")).or(button(page, "Delete"))).toHaveCount(0);
 });
 
-test("J1: uploads and live states go on when the server is back", async ({ page, open, admin, server }) => {
+test("J1: uploads and live states go on when the server is back @long", async ({ page, open, admin, server }) => {
   await admin.kb("notes", { "keys.md": "Keys change." });
   await open(address);
   await expect(button(page, "ready 1")).toBeVisible();
@@ -130,7 +130,7 @@ test("J1: uploads and live states go on when the server is back", async ({ page,
   await expect(row(page, "later.txt")).toContainText("ready");
 });
 
-test("J1: URLs are added, and a document says why it waits and until when", async ({ page, open }) => {
+test("J1: URLs are added, and a document says why it waits and until when @long", async ({ page, open }) => {
   const site = createServer(({ url }, answer) => {
     answer.writeHead(url === "/busy" ? 503 : 200, { "Content-Type": "text/plain" }).end("Soup on Friday.");
   }).listen(0, "127.0.0.1");
@@ -204,7 +204,11 @@ test("J1, J3: a draft shows its chunks, and is added as it was shown", async ({ 
   expect(await admin.call("DraftService/ListDrafts", { parent: "notes" })).toEqual({});
 });
 
-test("J1: a long list jumps to its end, keeps its place, and is deleted at once", async ({ page, open, admin }) => {
+test("J1: a long list jumps to its end, keeps its place, and is deleted at once @long", async ({
+  page,
+  open,
+  admin,
+}) => {
   await admin.kb("notes", { "first.txt": "The oldest." });
   for (let n = 0; n < 600; n += 20) {
     await Promise.all(Array.from({ length: 20 }, (_, i) => add(admin, `note-${n + i}.txt`, " ")));

@@ -82,7 +82,7 @@ isolatedTest(
   },
 );
 
-test("J1: a page that watches events goes on when its token ends", async ({ page }) => {
+test("J1: a page that watches events goes on when its token ends @long", async ({ page }) => {
   const admin = server.caller("acme");
   await admin.kb("first-steps", { "early.md": "Before the token ended." });
   staff.tokenSeconds = 8;
@@ -98,7 +98,7 @@ test("J1: a page that watches events goes on when its token ends", async ({ page
   await expect(page.getByRole("alert")).toBeHidden();
 });
 
-test("J1: a session that was ended at the issuer ends with its token", async ({ page }) => {
+test("J1: a session that was ended at the issuer ends with its token @long", async ({ page }) => {
   staff.tokenSeconds = 8;
   await page.goto(question());
   await signIn(page, "Acme");
@@ -112,7 +112,7 @@ test("J1: a session that was ended at the issuer ends with its token", async ({ 
   await expect(page.getByRole("alert")).toContainText("Your session has expired");
 });
 
-test("J1: a refusal, a token without a tenant and an answer to another attempt sign nobody in, and say why", async ({
+test("J1: a refusal, a token without a tenant and an answer to another attempt sign nobody in, and say why @long", async ({
   page,
 }) => {
   await page.goto(question());

@@ -29,7 +29,7 @@ test("J1 J3: knowledge bases show their documents, failures and the limits", asy
   await expect(page.getByRole("link", { name: "soup.txt" })).toBeHidden();
 });
 
-test("J1: one is made and deleted by keyboard, through a reload and a restart", async ({
+test("J1: one is made and deleted by keyboard, through a reload and a restart @long", async ({
   page,
   server,
   admin,
@@ -66,7 +66,7 @@ isolatedTest(
   },
 );
 
-test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule", async ({ page, admin, open }) => {
+test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule @long", async ({ page, admin, open }) => {
   await admin.kb("handbook", {}, { config: { retrieval: { diversity: 0.2, topN: 7 } } });
   await open("/kbs/handbook/settings");
   await page.getByLabel("Name", { exact: true }).fill("Staff handbook");

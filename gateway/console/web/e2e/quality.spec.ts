@@ -13,7 +13,7 @@ const press = (page: Page, name: string, role: "button" | "link" = "button") =>
   tabTo(page.getByRole(role, { name, exact: true }).last(), "Enter");
 const row = (page: Page, name: string | RegExp) => page.getByRole("row", { name });
 
-test("C8 J1: use, content and unanswered questions; a viewer sees no questions", async ({
+test("C8 J1: use, content and unanswered questions; a viewer sees no questions @long", async ({
   page,
   server,
   admin,
@@ -93,7 +93,12 @@ test("C6 J1: feedback becomes test questions, which are edited and deleted", asy
   await expect(set).toHaveText([/Expects “the yard” in hours.txt or parking.txt/]);
 });
 
-test("C6 J1: runs by setting and by revision, one of them through a restart", async ({ page, server, admin, open }) => {
+test("C6 J1: runs by setting and by revision, one of them through a restart @long", async ({
+  page,
+  server,
+  admin,
+  open,
+}) => {
   await admin.kb(knowledgeBase, documents);
   const questions = [
     { query: "When is the office open?", documents: [{ id: "hours.txt" }] },
@@ -134,7 +139,7 @@ test("C6 J1: runs by setting and by revision, one of them through a restart", as
   await expect(row(page, /^Run \d/)).toHaveText([/^Run 3Hybrid.*100%/, /^Run 1Hybrid.*75%/]);
 });
 
-test("C6 B4: a run beyond the limit of vector operations says so", async ({ page, server, open }) => {
+test("C6 B4: a run beyond the limit of vector operations says so @long", async ({ page, server, open }) => {
   await server.operator().call("TenantAdminService/CreateTenant", { tenantId: "small", tier: "starter" });
   const tenant = server.caller("small");
   await tenant.kb(knowledgeBase, documents);

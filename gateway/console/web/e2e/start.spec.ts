@@ -102,7 +102,7 @@ test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer 
   await expect(page.getByRole("alert")).toContainText("has already been used");
 });
 
-test("J1: the first minute by keyboard, over an outage and a reload", async ({ page, open, server }) => {
+test("J1: the first minute by keyboard, over an outage and a reload @long", async ({ page, open, server }) => {
   await open("/start");
   await tabTo(button(page, "Use sample document"));
   await whileAway(page, server, () => page.keyboard.press("Enter"));
@@ -123,7 +123,7 @@ test("J1: the first minute by keyboard, over an outage and a reload", async ({ p
   await expect(page.getByText('"Authorization": "Bearer YOUR_KEY"')).toBeVisible();
 });
 
-test("J1: dropped files are followed live, say why they fail, and suggest what to ask", async ({
+test("J1: dropped files are followed live, say why they fail, and suggest what to ask @long", async ({
   page,
   open,
   admin,
@@ -146,7 +146,7 @@ test("J1: dropped files are followed live, say why they fail, and suggest what t
   await looksRight(page, "start-own");
 });
 
-test("J1: the lines for other tools reach the knowledge base", async ({ page, open, admin }) => {
+test("J1: the lines for other tools reach the knowledge base @long", async ({ page, open, admin }) => {
   await admin.kb("first-steps", { "parking.md": "Bicycles stand in the yard." });
   await open("/start?q=bicycles&tool=Dify");
   await button(page, "Create API key").click();
@@ -193,7 +193,7 @@ test("J1: the lines for other tools reach the knowledge base", async ({ page, op
   }
 });
 
-test("J1: the first minute offers what a role may do", async ({ page, open, server, admin }) => {
+test("J1: the first minute offers what a role may do @long", async ({ page, open, server, admin }) => {
   await admin.call("AccessService/CreateWorkspace", { workspaceId: "legal" });
   const { secret } = await admin.call("AccessService/CreateApiKey", {
     grants: [{ role: "editor", workspace: "legal" }],
