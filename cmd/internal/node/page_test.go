@@ -74,8 +74,8 @@ func TestThePageOfTheConfigurationHasEveryFlag(t *testing.T) {
 	}
 }
 
-func TestThePageOfAccessHasEverySettingOfIssuers(t *testing.T) {
-	const page = "../../../docs/concepts/access.md"
+func TestThePageOfSSOHasEverySettingOfIssuers(t *testing.T) {
+	const page = "../../../docs/concepts/sso.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

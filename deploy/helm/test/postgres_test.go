@@ -73,7 +73,7 @@ func TestFailoverKeepsAcknowledgedCommits_H1(t *testing.T) {
 }
 
 func TestTheDocumentedValuesScheduleBackups_H1(t *testing.T) {
-	guide, err := os.ReadFile(filepath.Join(repository, "docs/guides/kubernetes.md"))
+	guide, err := os.ReadFile(filepath.Join(repository, "docs/guides/kubernetes-backup.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
