@@ -45,7 +45,7 @@ func newAddCmd(a *cmdutil.App) *cobra.Command {
 
   file     the file, whatever its name; each file in a ZIP or tar archive becomes a document
   folder   all files below it, except hidden and system files, node_modules, symbolic links,
-           images, archives, and file types that contain no text
+           images, and file types that contain no text
   'glob'   the matching files, except hidden ones
   URL      a web page (http or https), which the server fetches
   -        standard input
