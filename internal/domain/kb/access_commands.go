@@ -131,7 +131,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		return Addition{}, err
 	}
 	d := k.Document(a.ID)
-	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d.Rule != "") {
+	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d != nil && d.Rule != "") {
 		return Addition{}, fileAccessError()
 	}
 	if d != nil && r.Access != nil && r.Access.ID != d.Rule {
