@@ -182,3 +182,24 @@ func TestIntersectedRulesAdmitOnlyWhoPassesBoth_M4(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoredTextDoesNotGetTheMetadataOfAFailedVersion_M4(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		f := newRuleFixture(t)
+		f.keepVersions()
+		f.put("plan", "secret", nil, map[string]string{"team": "hr"})
+		f.finish("plan", 1)
+		f.put("plan", "broken", nil, map[string]string{"team": "all"})
+		f.fail("plan")
+		revision := f.Revision()
+		if replaced {
+			f.put("plan", "public", nil, map[string]string{"team": "all"})
+			f.finish("plan", 1)
+		}
+		events, _, err := f.RestoreTo(revision, nil, false)
+		f.apply(events, err)
+		if d := f.Document("plan"); d.Source.SHA256 != "secret" || d.Metadata["team"] != "hr" {
+			t.Errorf("replaced %t: the text %s has the metadata %v", replaced, d.Source.SHA256, d.Metadata)
+		}
+	}
+}

@@ -27,6 +27,8 @@ type FormerVersion struct {
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Types    ValueTypes        `json:"types,omitempty"`
 	Date     time.Time         `json:"date,omitzero"`
+	// Served is [Guards.Served] of that period.
+	Served *Description `json:"served,omitempty"`
 	// Live is nil if only the name or metadata changed. The content is then that of the next
 	// version, even after a reindex.
 	Live  *Live  `json:"live,omitempty"`

@@ -44,7 +44,7 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 		switch was, input := d.asOf(revision); {
 		case d.State == StateDeleting:
 		case was != nil:
-			if more, r := k.restore(d, was, input); grown[d.ID] && r.Version > d.Version {
+			if more, r := k.restore(d, d.withOwnMetadata(was, revision), input); grown[d.ID] && r.Version > d.Version {
 				restored = append(restored, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreNewer})
 			} else if len(more) > 0 || r.Outcome == RestoreNotKept {
 				events, restored = append(events, more...), append(restored, r)
@@ -73,6 +73,22 @@ func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
 		docs = append(docs, d)
 	}
 	return docs, nil
+}
+
+// withOwnMetadata returns was, which is d as of a revision, with the metadata that came with its text. The metadata
+// of a version that was pending or had failed then must not open that text to a scoped token's filter.
+func (d *Document) withOwnMetadata(was *Document, revision int64) *Document {
+	served := d.guards().Served
+	for _, v := range d.past().Versions {
+		if d.Shown > revision && v.Shown <= revision {
+			served = v.Served
+		}
+	}
+	if served != nil {
+		was = was.clone()
+		was.Metadata, was.Types = served.Metadata, served.Types
+	}
+	return was
 }
 
 // restore decides the events that return d to was. Origin and expiry are not restored: the origin

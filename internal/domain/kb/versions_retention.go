@@ -81,7 +81,7 @@ func (vs *Versions) retainPrevious(old, d *Document, seq int64, at time.Time) {
 	}
 	versions := old.past().Versions
 	if replaced := old.Live.Attempt != d.Live.Attempt; replaced || !d.sameNameAndMetadata(old) {
-		v := FormerVersion{Shown: old.Shown, Ended: at, Name: old.Name, Metadata: old.Metadata, Types: old.Types, Date: old.Date}
+		v := FormerVersion{Shown: old.Shown, Ended: at, Name: old.Name, Metadata: old.Metadata, Types: old.Types, Date: old.Date, Served: old.guards().Served}
 		if replaced {
 			v.Live, v.Input = old.Live, old.liveInput()
 		}
