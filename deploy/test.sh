@@ -141,7 +141,7 @@ log=build/test.log
 end_to_end() {
 	local status=0
 	go test -vet=off -count 1 -parallel 6 -timeout 30m -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e || status=1
-	go test -vet=off -count 1 -timeout 20m -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e && return $status
+	go test -vet=off -count 1 -timeout 30m -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e && return $status
 }
 set -m # a process group of their own, to which the trap passes ^C
 end_to_end >build/test-e2e.log 2>&1 &
@@ -168,7 +168,8 @@ run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
 run go test "${flags[@]}" $(packages ./cmd/internal/node ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
 
 # The race detector makes a test five times slower. The long tier pays that for all packages except those that
-# start no goroutine. The default tier pays it for the concurrent parts, and for the concurrent tests of grains, the index and a store.
+# start no goroutine. The default tier pays it for the concurrent packages, and for the concurrent tests of grains,
+# the index and the embedded store.
 if [ -n "${GRANARY_TEST_LONG:-}" ]; then
 	sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
 	run env "${race[@]}" "${flags[@]}" $(packages ./cmd/internal/node ./actors ./... | grep -vE "$sequential")

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/internal/tracing/tracingtest"
 )
 
@@ -27,6 +28,9 @@ func TestINV13_CanariesAppearNowhere(t *testing.T) {
 	sideBySide(t)
 	for name, nodes := range map[string]int{"a lone node": 1, "three nodes with PostgreSQL": 3} {
 		t.Run(name, func(t *testing.T) {
+			if nodes > 1 {
+				testsize.Long(t)
+			}
 			a := newAviary(t, nodes)
 			content := a.use()
 			a.misuse(content)

@@ -138,68 +138,71 @@ async function withExample(admin: Caller, run: (url: string) => Promise<void>): 
   }
 }
 
-isolatedTest("L3 M3: two users of the example's widget get answers from their own documents only", async ({ page }) => {
-  const source = ["server.mjs", "index.html", "style.css"].map((name) =>
-    readFileSync(join(root, "examples/widget", name)),
-  );
-  expect(source.join("").split("\n").length).toBeLessThan(100);
-  await withExample(owner, async (url) => {
-    const release = pauseModel();
-    await page.goto(`${url}/sign-in/ada`);
-    await page.getByRole("combobox").fill(question);
-    await page.keyboard.press("Enter");
-    const results = page.getByRole("list", { name: "Results" });
-    await expect(results.getByRole("listitem").filter({ hasText: limits.finance })).toContainText(
-      "Travel policy for financeHotels",
+isolatedTest(
+  "L3 M3: two users of the example's widget get answers from their own documents only @long",
+  async ({ page }) => {
+    const source = ["server.mjs", "index.html", "style.css"].map((name) =>
+      readFileSync(join(root, "examples/widget", name)),
     );
-    await expect(results).not.toContainText(/support|#/);
-    await looksRight(page, "widget-search");
+    expect(source.join("").split("\n").length).toBeLessThan(100);
+    await withExample(owner, async (url) => {
+      const release = pauseModel();
+      await page.goto(`${url}/sign-in/ada`);
+      await page.getByRole("combobox").fill(question);
+      await page.keyboard.press("Enter");
+      const results = page.getByRole("list", { name: "Results" });
+      await expect(results.getByRole("listitem").filter({ hasText: limits.finance })).toContainText(
+        "Travel policy for financeHotels",
+      );
+      await expect(results).not.toContainText(/support|#/);
+      await looksRight(page, "widget-search");
 
-    await page.getByRole("button", { name: "Ask AI" }).click();
-    const log = page.getByRole("log");
-    await expect(log).toContainText(limits.finance);
-    await expect(log).not.toContainText("which pays");
-    release();
-    await button(log, "Helpful").click();
-    await expect(log).toContainText("Thanks");
-    expect((await owner.call("SearchService/ListFeedback", { knowledgeBase: "handbook" })).feedback).toMatchObject([
-      {
-        kind: "FEEDBACK_KIND_RIGHT",
-        query: question,
-        principal: "user:ada",
-        document: expect.stringContaining("finance.md"),
-      },
-    ]);
-    await expect(log).toContainText(markup);
-    await expect(log).not.toContainText(limits.support);
-    const links = await log.getByRole("link").evaluateAll((all) => all.map((link) => link.getAttribute("href")));
-    expect(new Set(links)).toEqual(new Set(["https://wiki.example.com/booking"]));
-    await looksRight(page, "widget-chat");
+      await page.getByRole("button", { name: "Ask AI" }).click();
+      const log = page.getByRole("log");
+      await expect(log).toContainText(limits.finance);
+      await expect(log).not.toContainText("which pays");
+      release();
+      await button(log, "Helpful").click();
+      await expect(log).toContainText("Thanks");
+      expect((await owner.call("SearchService/ListFeedback", { knowledgeBase: "handbook" })).feedback).toMatchObject([
+        {
+          kind: "FEEDBACK_KIND_RIGHT",
+          query: question,
+          principal: "user:ada",
+          document: expect.stringContaining("finance.md"),
+        },
+      ]);
+      await expect(log).toContainText(markup);
+      await expect(log).not.toContainText(limits.support);
+      const links = await log.getByRole("link").evaluateAll((all) => all.map((link) => link.getAttribute("href")));
+      expect(new Set(links)).toEqual(new Set(["https://wiki.example.com/booking"]));
+      await looksRight(page, "widget-chat");
 
-    const citation = page.getByRole("button", { name: "Source 1" });
-    await citation.press("Enter");
-    const viewer = page.getByRole("dialog");
-    await expect(viewer.locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
-    await expect(viewer).toContainText(markup);
-    await expect(viewer.getByRole("cell", { name: "Zürich" })).toBeVisible();
-    await looksRight(page, "widget-viewer");
-    const [saved] = await Promise.all([page.waitForEvent("download"), button(viewer, "Download").click()]);
-    expect(readFileSync(await saved.path(), "utf8")).toBe(policy("finance"));
-    await page.keyboard.press("Escape");
-    await expect(citation).toBeFocused();
+      const citation = page.getByRole("button", { name: "Source 1" });
+      await citation.press("Enter");
+      const viewer = page.getByRole("dialog");
+      await expect(viewer.locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
+      await expect(viewer).toContainText(markup);
+      await expect(viewer.getByRole("cell", { name: "Zürich" })).toBeVisible();
+      await looksRight(page, "widget-viewer");
+      const [saved] = await Promise.all([page.waitForEvent("download"), button(viewer, "Download").click()]);
+      expect(readFileSync(await saved.path(), "utf8")).toBe(policy("finance"));
+      await page.keyboard.press("Escape");
+      await expect(citation).toBeFocused();
 
-    // Bob signs in elsewhere in the same browser. When Ada's token is due, the widget renews it and drops her chat.
-    await page.request.get(`${url}/sign-in/bob`);
-    await page.clock.setFixedTime(Date.now() + 3_600_000);
-    await ask(page, "Is this still Ada?");
-    await expect(page.getByRole("article")).toHaveCount(0);
-    await button(page, "Chat").click();
-    await ask(page, question);
-    await expect(log).toContainText(markup);
-    await expect(log).toContainText(limits.support);
-    await expect(log).not.toContainText(/240|finance/);
-  });
-});
+      // Bob signs in elsewhere in the same browser. When Ada's token is due, the widget renews it and drops her chat.
+      await page.request.get(`${url}/sign-in/bob`);
+      await page.clock.setFixedTime(Date.now() + 3_600_000);
+      await ask(page, "Is this still Ada?");
+      await expect(page.getByRole("article")).toHaveCount(0);
+      await button(page, "Chat").click();
+      await ask(page, question);
+      await expect(log).toContainText(markup);
+      await expect(log).toContainText(limits.support);
+      await expect(log).not.toContainText(/240|finance/);
+    });
+  },
+);
 
 test("L3: without an LLM the widget is a search box, which suggests, and replaces a rejected token @long", async ({
   page,

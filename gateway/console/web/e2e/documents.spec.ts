@@ -168,7 +168,7 @@ test("J1: URLs are added, and a document says why it waits and until when @long"
   }
 });
 
-test("J1, J3: a draft shows its chunks, and is added as it was shown", async ({ page, open, admin }) => {
+test("J1, J3: a draft shows its chunks, and is added as it was shown @long", async ({ page, open, admin }) => {
   await admin.kb("notes");
   await open(address);
   await tabTo(page.getByRole("link", { name: "Drafts" }), "Enter");

@@ -62,7 +62,7 @@ test("J1: issuers sign in a member and an operator, at the address asked for, an
 });
 
 isolatedTest(
-  "J1: a token that has ended is renewed once for all tabs, also after its issuer was away",
+  "J1: a token that has ended is renewed once for all tabs, also after its issuer was away @long",
   async ({ page, context }) => {
     staff.tokenSeconds = 8;
     await page.goto(question());

@@ -52,7 +52,7 @@ test("J1: one is made and deleted by keyboard, through a reload and a restart @l
 });
 
 isolatedTest(
-  "J1: a viewer turns pages, and a screen first opened without a server comes with it",
+  "J1: a viewer turns pages, and a screen first opened without a server comes with it @long",
   async ({ page, server, admin, open }) => {
     await Promise.all([..."abcdefghijklm"].map((id) => admin.kb(id)));
     await open("/kbs", { tenant: server.caller(admin.tenant, "viewer") });

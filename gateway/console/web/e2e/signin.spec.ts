@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { expect, isolatedTest, looksRight, markup, tabTo, test, whileAway } from "./harness";
 
 isolatedTest(
-  "J1, J3: a token signs in by keyboard at the address asked for, in all tabs, until one signs out",
+  "J1, J3: a token signs in by keyboard at the address asked for, in all tabs, until one signs out @long",
   async ({ page, context, server, admin }) => {
     await page.goto(`${server.url}/console/kbs?from=mail`);
     const field = page.getByLabel("Token or API key");

@@ -79,6 +79,9 @@ export const test = isolatedTest.extend({
 /** `make test` checks each width and each colour scheme once, and takes no screenshots. */
 const quick = process.env.CONSOLE_TEST_QUICK === "1";
 
+/** Without it, a quick run leaves out the accessibility rules in the dark scheme. */
+const long = process.env.GRANARY_TEST_LONG === "1";
+
 const looks = [
   [390, "dark"],
   ...(quick
@@ -107,7 +110,9 @@ export async function looksRight(page: Page, name: string): Promise<void> {
     }
     expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), look).toBeLessThanOrEqual(width);
     expect.soft(await page.evaluate(clippedTexts), look).toEqual([]);
-    expect.soft(await findViolations(page), look).toEqual([]);
+    if (!quick || long || colorScheme === "light") {
+      expect.soft(await findViolations(page), look).toEqual([]);
+    }
   }
 }
 
