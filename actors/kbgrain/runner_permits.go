@@ -72,7 +72,9 @@ func (r *runner) pauseWithoutPermit(ctx actor.Context, m *permitLostMsg) {
 }
 
 // extraRequester counts extra runs separately, so that they never take the permits of other documents.
-func (r *runner) extraRequester() sched.Requester { return sched.Requester{KB: r.ID().ID + "/extra", Extra: true} }
+func (r *runner) extraRequester() sched.Requester {
+	return sched.Requester{KB: r.ID().ID + "/extra", Extra: true}
+}
 
 // mayRunExtra reports whether a document qualifies for an extra run. One that was running during a crash does
 // not, so that the next crash is attributed to few documents.

@@ -19,7 +19,7 @@ var monthNames = [12][]string{
 	{"september", "septembre", "settembre", "września", "setembro", "сентября", "сентябрь", "septiembre", "eylül"},
 	{"october", "oktober", "octobre", "ottobre", "października", "outubro", "октября", "октябрь", "octubre", "ekim"},
 	{"november", "novembre", "listopada", "novembro", "ноября", "ноябрь", "noviembre", "kasım"},
-	{"december", "desember", "décembre", "de\u0301cembre", "decembre", "dezember", "dicembre", "grudnia", "dezembro", "декабря", "декабрь", "diciembre", "aralık"},
+	{"december", "desember", "décembre", "de\u0301cembre", "decembre", "dezember", "dicembre", "grudnia", "dezembro", "декабря", "декабрь", "diciembre", "aralık"}, //nolint:misspell // French
 }
 
 // monthNamed returns the number of a month by its name or abbreviation, or 0. Abbreviations in other
