@@ -54,7 +54,7 @@ test-models: ## Compare four published models with their reference outputs (down
 
 .PHONY: test-mcp
 test-mcp: ## Ask a server with each package for assistants, those for Python included
-	GRANARY_TEST_MCP=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GO) test -count 1 -run TestAssistants ./deploy/e2e
+	GRANARY_TEST_LONG=1 GRANARY_TEST_MCP=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GO) test -count 1 -run TestAssistants ./deploy/e2e
 
 .PHONY: test-console
 test-console: ## Run the browser tests at both widths in both colour schemes, with screenshots

@@ -55,7 +55,9 @@ func hostileSet(t *testing.T, short bool) []hostile {
 		cuts, bait = 1, 20_000
 	}
 	all := slices.Concat(damaged(r, cuts), bombs(), deep(), wrongTypes(), evilPDFs(), baits(bait))
-	if !short {
+	if short { // these two may use up a parser's CPU time
+		all = slices.DeleteFunc(all, func(h hostile) bool { return h.name == "flate.pdf" || h.name == "form-self.pdf" })
+	} else {
 		all = append(all, longLines()...)
 	}
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"granary.dev/granary/internal/testsize"
 )
 
 // L1: assistants find a document and read it, in both eras of the protocol, with the packages
@@ -36,6 +38,7 @@ func TestAssistantsReadKnowledgeBases_L1(t *testing.T) {
 		}
 	})
 	t.Run("conformance", func(t *testing.T) {
+		testsize.Long(t)
 		t.Parallel()
 		u.conforms(t)
 	})
