@@ -240,7 +240,8 @@ func TestATermMatchesAsOneWordAndAsTwo_K3(t *testing.T) {
 	list := []string{"the road map of this year is in the wiki", "our roadmaps are published every quarter", "a map of the road", "how to log in", "the login page"}
 	v := texts(t, "en", list...)
 	for query, want := range map[string][]string{"roadmap": {list[1], list[0]}, "Road maps?": {list[1], list[0], list[2]}, "road, map": {list[2], list[0]},
-		"login": {list[4], list[3]}, "log in": {list[4], list[3]}} {
+		"login": {list[4], list[3]}, "where is our login": {list[4]},
+		"log in": {list[4], list[3]}} {
 		if got := foundReading(t, v, query, ""); !slices.Equal(got, want) {
 			t.Errorf("%s: found %q, want %q", query, got, want)
 		}

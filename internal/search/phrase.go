@@ -290,7 +290,7 @@ func (r *searchRun) chunksWithAll(words [][]string) (found []occurrence) {
 }
 
 func (r *searchRun) containsTerm(text string, term []analysis.Word) bool {
-	for words := analysis.Words(text); len(words) > 0; words = words[1:] {
+	for words := analysis.Words(analysis.Excerpts(text, term)); len(words) > 0; words = words[1:] {
 		if r.startsWith(words, term) {
 			return true
 		}

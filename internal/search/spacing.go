@@ -18,12 +18,19 @@ const (
 	maxSplitChunks = 32
 	// maxJoinedChunks limits the texts that are read for two query words that also occur as one.
 	maxJoinedChunks = 32
-	minHalfBytes    = analysis.MinSpellingBytes
+	// maxTermWords is the length of a query that names a term. Only such a query reads texts to find
+	// the other spelling of a word that the documents have; a longer one has other words to rank by.
+	maxTermWords = 3
+	minHalfBytes = analysis.MinSpellingBytes
 )
 
 // isSecondHalf reports whether a word may end a term that is written both ways.
 func isSecondHalf(word string) bool {
 	return analysis.IsParticle(word) || len(word) >= minHalfBytes && !analysis.IsStopWord(word)
+}
+
+func (r *searchRun) namesTerm() bool {
+	return strings.Count(strings.TrimSpace(r.query.Text), " ") < maxTermWords
 }
 
 func (r *searchRun) termsOf(word string) []string {
@@ -32,7 +39,7 @@ func (r *searchRun) termsOf(word string) []string {
 
 // splitAlternatives returns the ways to write a query word as two words of visible documents.
 func (r *searchRun) splitAlternatives(t *wordTerm) (out []alternative) {
-	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks || r.query.Texts == nil {
+	if !t.Stem || t.Whole || t.Derived != 0 || t.df > maxSplitChunks || t.df > 0 && !r.namesTerm() || r.query.Texts == nil {
 		return nil
 	}
 	for at := minHalfBytes; at < len(t.Word); at++ {
@@ -105,6 +112,9 @@ func joinedAlternatives(joined []joinedWord, word string) (out []alternative) {
 // addJoinedTerms appends a term for each joined word, which matches both spellings. It lifts them above
 // the chunks that have the two words apart, if few texts must be read to tell which those are.
 func (r *searchRun) addJoinedTerms(ctx context.Context, terms []wordTerm, joined []joinedWord) ([]wordTerm, error) {
+	if !r.namesTerm() {
+		return terms, nil
+	}
 	for _, j := range joined {
 		apart := alternative{words: [][]string{r.termsOf(j.first), r.termsOf(j.second)}, share: joinedShare, phrase: j.first + " " + j.second}
 		if hasWord(terms, j.term.Word) || len(r.chunksWithAll(apart.words)) > maxJoinedChunks {

@@ -51,3 +51,39 @@ func (w Word) HasSymbolsOf(term Word) bool {
 	return (w.Prefix == term.Prefix || term.Prefix == "" && w.Prefix != ".") &&
 		(w.Suffix == term.Suffix || term.Suffix == "" && !strings.ContainsAny(w.Suffix, "+#"))
 }
+
+// Excerpts returns the parts of text in which a term may occur, in any inflection. Finding them costs
+// much less than splitting all of text into words.
+func Excerpts(text string, term []Word) string {
+	const (
+		sharedBytes   = 3         // of all inflections of a word
+		fieldsPerWord = 2         // punctuation may stand alone
+		gap           = "\u2610 " // a token that joins no two excerpts
+	)
+	start := term[0].Text[:min(sharedBytes, len(term[0].Text))]
+	var out strings.Builder
+	left := 0
+	for field := range strings.FieldsSeq(text) {
+		if !IsASCII(field) || containsFold(field, start) {
+			left = fieldsPerWord * len(term)
+		}
+		if left > 0 {
+			out.WriteString(field)
+			out.WriteByte(' ')
+			if left--; left == 0 {
+				out.WriteString(gap)
+			}
+		}
+	}
+	return out.String()
+}
+
+// containsFold reports whether an ASCII text contains a lower-case part, in any case.
+func containsFold(text, part string) bool {
+	for ; len(text) >= len(part); text = text[1:] {
+		if text[0]|' ' == part[0] && strings.EqualFold(text[:len(part)], part) {
+			return true
+		}
+	}
+	return false
+}
