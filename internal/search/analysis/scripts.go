@@ -20,7 +20,7 @@ func foldLetter(r rune) rune {
 		return 'ك'
 	case 'ی', 'ى', 'ے': // Persian yeh, alef maksura, yeh barree
 		return 'ي'
-	case 'ة', 'ہ', 'ھ', 'ە': // teh marbuta, and heh in Urdu and Kurdish
+	case 'ة', 'ہ', 'ھ', 'ە': // ta marbuta, and heh in Urdu and Kurdish
 		return 'ه'
 	case 'ٱ': // alef wasla
 		return 'ا'
