@@ -66,7 +66,7 @@ type Config struct {
 	Answers       search.Answerer
 	AnswersAtOnce int
 	// Conversations is required with Answers.
-	Conversations search.Conversations
+	Conversations service.Conversations
 
 	// ConnectorTypes are the types of connectors that the grains can run.
 	ConnectorTypes []*v1.ConnectorType
@@ -190,5 +190,5 @@ func (c *Config) complete() error {
 
 func (c *Config) tenantServices() tenancy.Config {
 	return tenancy.Config{KeyPepper: c.KeyPepper, CheckScopeFilter: c.CheckScopeFilter, WebhookSecrets: c.WebhookSecrets,
-		Receipts: c.Receipts, ReceiptKey: c.ReceiptKey, Trail: c.Trail, AnswersConfigured: c.Answers != nil}
+		Receipts: c.Receipts, ReceiptKey: c.ReceiptKey, Trail: c.Trail, Conversations: c.Conversations, AnswersConfigured: c.Answers != nil}
 }

@@ -17,7 +17,7 @@ import (
 var adding = []string{"AddDraft", "Append", "BatchCreate", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
 
 // verbs that free space, or take access away. BatchChange refuses by itself what does not.
-var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Remove", "Revoke", "Suspend", "Sweep"}
+var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Erase", "Remove", "Revoke", "Suspend", "Sweep"}
 
 func hasVerb(procedure string, verbs []string) bool {
 	method := procedure[strings.LastIndexByte(procedure, '/')+1:]

@@ -4283,6 +4283,67 @@ paths:
                 $ref: "#/components/schemas/GetReceiptKeyResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.ErasureService/ExportEndUser:
+    post:
+      tags:
+        - ErasureService
+      operationId: exportEndUser
+      summary: Returns the data that the tenant holds about one end user, for a subject access request
+      description: |-
+        Returns the data that the tenant holds about one end user, for a subject access request.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ExportEndUserRequest"
+            example:
+              user: u17
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ExportEndUserResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ErasureService/EraseEndUser:
+    post:
+      tags:
+        - ErasureService
+      operationId: eraseEndUser
+      summary: Permanently deletes one end user's feedback in all knowledge bases, and their stored conversations
+      description: |-
+        Permanently deletes one end user's feedback in all knowledge bases, and their stored
+        conversations. Groups, roles, access rules and the audit log are not changed. If the call fails,
+        repeat it: the receipt counts what that call erased.
+
+        Errors: FAILED_PRECONDITION
+        (UPGRADE_UNFINISHED).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EraseEndUserRequest"
+            example:
+              user: u17
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/EraseEndUserResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.TenantAdminService/CreateTenant:
     post:
       tags:
@@ -4918,8 +4979,11 @@ paths:
       description: |-
         Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
         The first message carries the spec and all others carry the backup. Nothing changes until the
-        whole backup is received and verified. Existing data is never overwritten. Errors:
-        INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+        whole backup is received and verified. Existing data is never overwritten. What this server
+        has erased or revoked since the backup stays so.
+
+        Errors: INVALID_ARGUMENT (BACKUP_INVALID),
+        FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
         NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
         KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
 
@@ -8391,6 +8455,34 @@ components:
             pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
             minLength: 1
           maxItems: 1000
+    EndUserFeedback:
+      description: An end user's feedback in one knowledge base.
+      type: object
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{kb}."
+          type: string
+        feedback:
+          description: Oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/Feedback"
+    EraseEndUserRequest:
+      type: object
+      required:
+        - user
+      properties:
+        user:
+          description: The user of scoped tokens and of asUser, or the subject of access tokens.
+          type: string
+          pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+          minLength: 1
+          maxLength: 256
+    EraseEndUserResponse:
+      type: object
+      properties:
+        receipt:
+          $ref: "#/components/schemas/ErasureReceipt"
     ErasureCounts:
       description: The number of erased items by type.
       type: object
@@ -8424,6 +8516,14 @@ components:
           description: Role bindings, API keys and workspaces of a tenant.
           type: string
           format: int64
+        feedback:
+          description: Feedback entries of an end user.
+          type: string
+          format: int64
+        conversations:
+          description: Stored conversations of an end user.
+          type: string
+          format: int64
     ErasureReceipt:
       description: An erasure receipt. It contains only ids and counts.
       type: object
@@ -8433,8 +8533,8 @@ components:
           type: string
         target:
           description: |-
-            The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
-            tenants/{tenant}.
+            The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb},
+            tenants/{tenant}, or endUsers/{hash}, where the hash is the SHA-256 of the user's id in hex.
           type: string
         uid:
           description: The uid of the knowledge base.
@@ -8872,6 +8972,36 @@ components:
           description: One or more complete lines of the export.
           type: string
           contentEncoding: base64
+    ExportEndUserRequest:
+      type: object
+      required:
+        - user
+      properties:
+        user:
+          description: The user of scoped tokens and of asUser, or the subject of access tokens.
+          type: string
+          pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+          minLength: 1
+          maxLength: 256
+    ExportEndUserResponse:
+      type: object
+      properties:
+        feedback:
+          type: array
+          items:
+            $ref: "#/components/schemas/EndUserFeedback"
+        conversations:
+          description: |-
+            The user's questions. Answers are omitted, because they quote documents that may since have
+            been erased.
+          type: array
+          items:
+            $ref: "#/components/schemas/StoredConversation"
+        groups:
+          description: The groups of the directory that contain the user, directly or through other groups.
+          type: array
+          items:
+            type: string
     ExportKnowledgeBaseRequest:
       type: object
       required:
@@ -12284,6 +12414,15 @@ components:
           type: array
           items:
             type: string
+        withheld:
+          description: |-
+            What the backup has and the restore left out, because it was erased or revoked since. Each is
+            knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
+            files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
+            the backup.
+          type: array
+          items:
+            type: string
     RestoreBackupSpec:
       description: What to restore, and under which name.
       type: object
@@ -12318,6 +12457,15 @@ components:
             The CLI sends a one-time key, never your own.
           type: string
           maxLength: 4096
+        bringBack:
+          description: |-
+            Items to restore although they were erased or revoked after the backup, named as in
+            RestoreBackupResponse.withheld. "*" restores all of them.
+          type: array
+          items:
+            type: string
+            maxLength: 512
+          maxItems: 1000
     RestoreKnowledgeBaseRequest:
       type: object
       required:
@@ -13459,6 +13607,14 @@ components:
         sourceBytes:
           type: string
           format: int64
+    StoredConversation:
+      description: The turns that were stored with one answer, oldest first.
+      type: object
+      properties:
+        turns:
+          type: array
+          items:
+            $ref: "#/components/schemas/Turn"
     StreamBackupRequest:
       type: object
     StreamBackupResponse:

@@ -40,6 +40,7 @@ type Write struct {
 	files         []journal.File    // file rows to insert
 	droppedFiles  []string          // IDs of the file rows to delete
 	Receipts      []journal.Receipt // erasure receipts of the events
+	Tombstones    []journal.Event   // replace the data of earlier events
 	Wakeups       []journal.Wakeup
 	Effects       []Effect
 	InitialLoad   time.Duration // set if this write makes a new knowledge base usable: the time that took
@@ -189,6 +190,7 @@ func (c *Core) Flush() {
 		b.ClearCounters = append(b.ClearCounters, w.ClearCounters...)
 		b.SetFiles = append(b.SetFiles, w.files...)
 		b.DropFiles = append(b.DropFiles, w.droppedFiles...)
+		b.Tombstones = append(b.Tombstones, w.Tombstones...)
 		b.AddReceipts = append(b.AddReceipts, w.Receipts...)
 		b.Usage = journal.AddUsage(b.Usage, w.Usage...)
 		b.SetWakeups = append(b.SetWakeups, w.Wakeups...)

@@ -137,6 +137,8 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_DeleteUnanswered]():     {kindRead, noUse, onceCreated((*kbGrain).deleteUnanswered)},
 	key[nodev1.KnowledgeBaseCall_ListFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.listFeedback))},
 	key[nodev1.KnowledgeBaseCall_GiveFeedback]():         {kindWrite, noUse, decided((*kbGrain).decideGiveFeedback)},
+	key[nodev1.KnowledgeBaseCall_FindFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.findFeedback))},
+	key[nodev1.KnowledgeBaseCall_EraseFeedback]():        {kindWrite, noUse, decided(decideEraseFeedback)},
 	key[nodev1.KnowledgeBaseCall_ListTestQuestions]():    {kindRead, noUse, onceCreated(fromState(readBy(evaluationOf, evaluation.listQuestions)))},
 	key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {kindRead, noUse, onceCreated(handledBy(evaluationOf, evaluation.suggestQuestions))},
 	key[nodev1.KnowledgeBaseCall_SetTestQuestions]():     {kindWrite, noUse, decided(decidedBy(evaluationOf, evaluation.decideSetQuestions))},

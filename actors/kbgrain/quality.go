@@ -41,10 +41,9 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 	if err != nil {
 		return decision{}, err
 	}
-	given, at, by := events[0].(*kb.FeedbackGiven), g.cfg.Now(), h.GetPrincipal()
+	given := events[0].(*kb.FeedbackGiven)
 	if r.GetArchived() {
 		given.ID, given.By, given.At = cmp.Or(in.GetId(), given.ID), in.GetPrincipal(), in.GetCreateTime().AsTime()
-		at, by = given.At, given.By
 	}
 	countUnanswered := func(send func()) {
 		if !r.GetArchived() && quality.Unanswered(given.Feedback) && g.kb.Exists() == nil {
@@ -53,7 +52,11 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 		send()
 	}
 	return decision{events: events, after: countUnanswered, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Feedback{Feedback: feedbackProto(g.ID().ID, given, by, journal.Event{Time: at})}}
+		out := feedbackProto(g.ID().ID, given, journal.Event{Time: g.cfg.Now(), Principal: h.GetPrincipal()})
+		if g.cfg.Format() >= kb.FormatFourth { // an erasure does not reach the stored reply, so the gateway adds the texts
+			out.Query, out.Comment = "", ""
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Feedback{Feedback: out}}
 	}}, nil
 }
 
@@ -72,7 +75,7 @@ func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	var page []int64
 	next := ""
 	for _, mark := range slices.Backward(ev.kb.Evaluation.Feedback()) {
-		if mark.Seq >= before || r.GetKind() != 0 && mark.Kind != kb.FeedbackKind(r.GetKind()) {
+		if mark.Erased || mark.Seq >= before || r.GetKind() != 0 && mark.Kind != kb.FeedbackKind(r.GetKind()) {
 			continue
 		}
 		if len(page) == size {
@@ -92,11 +95,9 @@ func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 			if err != nil {
 				return nil, err
 			}
-			by := e.Principal
-			if !f.At.IsZero() {
-				e.Time, by = f.At, f.By
+			if !f.IsErased() { // since its mark was read
+				out.Feedback = append(out.Feedback, feedbackProto(ev.ID().ID, f, e))
 			}
-			out.Feedback = append(out.Feedback, feedbackProto(ev.ID().ID, f, by, e))
 		}
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_FeedbackList{FeedbackList: out}}, nil
 	})
@@ -245,9 +246,12 @@ func testRunProto(r kb.TestRunMark) *granaryv1.TestRun {
 		MeanReciprocalRank: r.Score.MeanReciprocalRank, FallbackCount: int32(r.Fallbacks), Unsettled: r.Unsettled}
 }
 
-func feedbackProto(kbID string, f *kb.FeedbackGiven, by string, e journal.Event) *granaryv1.Feedback {
+func feedbackProto(kbID string, f *kb.FeedbackGiven, e journal.Event) *granaryv1.Feedback {
+	if !f.At.IsZero() {
+		e.Time = f.At
+	}
 	out := &granaryv1.Feedback{Id: f.ID, Rating: int32(f.Rating), Kind: granaryv1.FeedbackKind(f.Kind), Comment: f.Comment, Query: f.Query, SearchId: f.Search,
-		Principal: by, CreateTime: wire.Timestamp(e.Time)}
+		Principal: f.Author(e.Principal), CreateTime: wire.Timestamp(e.Time)}
 	if f.Document != "" {
 		out.Document = wire.DocumentName(kbID, f.Document)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/tracing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -21,6 +22,8 @@ type decision struct {
 	reply  func() *nodev1.KnowledgeBaseReply // called after the events are applied
 	after  func(send func())                 // follow-up step between the commit and the reply; may be nil
 	record bool                              // store the reply under the idempotency key even if there are no events
+
+	tombstones []journal.Event // replace the data of earlier events
 }
 
 // decider applies the rules to a write. The tenant's settings are loaded when it runs. It may run more than
@@ -100,7 +103,7 @@ func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d de
 		c.Reply(nil, err)
 		return
 	}
-	w.Span = tracing.FromContext(c.Context())
+	w.Span, w.Tombstones = tracing.FromContext(c.Context()), d.tombstones
 	reply := d.reply()
 	reply.Revision = g.Head()
 	g.RecordReply(w, c, reply)

@@ -48,7 +48,10 @@ func (c *copier) run(ctx context.Context) error {
 	c.state = kb.New(c.fence.Identity.ID)
 	c.state.ResetTo(to.Head)
 	c.hash, c.shift, c.pending.Head = to.Hash, to.Head-from.Erased, to.Head
-	err = c.replay(ctx, c.from, journal.Chain{Seq: from.Erased, Hash: from.Anchor}, func(e journal.Event) error { return c.copyEvent(ctx, e) })
+	err = replay(ctx, c.From, c.from, journal.Chain{Seq: from.Erased, Hash: from.Anchor}, func(e journal.Event) error { return c.copyEvent(ctx, e) })
+	if err == nil {
+		err = c.reapply(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -101,6 +104,14 @@ func (c *copier) copyEvent(ctx context.Context, e journal.Event) error {
 		return c.copyData(ctx)
 	case *kb.Imported: // would remove the marker
 		event = &kb.Registered{}
+	case *kb.FeedbackGiven:
+		if !ev.IsErased() && c.isUserErased(ev.Author(e.Principal), e.Time) {
+			*ev = kb.FeedbackGiven{}
+		}
+	case *kb.FeedbackErased:
+		for i := range ev.Seqs {
+			ev.Seqs[i] += c.shift
+		}
 	case *kb.TestRunRecorded:
 		ev.Revision += c.shift
 	}
@@ -119,6 +130,12 @@ func (c *copier) add(e journal.Event, ev kb.Event) (err error) {
 	e.Hash = journal.Link(c.hash, c.fence.Identity, e)
 	c.hash, c.pending.Events = e.Hash, append(c.pending.Events, e)
 	return c.state.Apply(e.Seq, e.Time, ev)
+}
+
+// origin returns the time and caller of an event that the restore itself adds.
+func (c *copier) origin() journal.Event {
+	return journal.Event{Time: time.Now().UTC().Truncate(time.Microsecond), Principal: c.Header.GetPrincipal(),
+		RequestID: c.Header.GetRequestId(), Remote: c.Header.GetRemote()}
 }
 
 func (c *copier) flush(ctx context.Context) error {
@@ -142,8 +159,7 @@ func (c *copier) publish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now := time.Now().UTC().Truncate(time.Microsecond)
-	origin := journal.Event{Time: now, Principal: c.Header.GetPrincipal(), RequestID: c.Header.GetRequestId(), Remote: c.Header.GetRemote()}
+	origin := c.origin()
 	for _, event := range c.closingEvents() {
 		if err := c.add(origin, event); err != nil {
 			return err
@@ -155,7 +171,7 @@ func (c *copier) publish(ctx context.Context) error {
 		}
 	}
 	if c.state.Idle() > 0 { // otherwise it could expire immediately
-		c.pending.SetCounters = []journal.Counter{kbgrain.UseCounter(now)}
+		c.pending.SetCounters = []journal.Counter{kbgrain.UseCounter(origin.Time)}
 	}
 	return c.flush(ctx)
 }

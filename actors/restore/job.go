@@ -10,6 +10,8 @@
 //  3. Sources, chunks, vectors, the index and the remaining events are copied.
 //  4. One commit removes the marker, and the grain reloads.
 //
+// Erasures and revocations that the cluster has made since the backup are applied again before step 4; see since.go.
+//
 // Until step 4 the knowledge base is invisible. A grain that loads the marker erases it, so an
 // interrupted restore leaves no partial knowledge base.
 package restore
@@ -18,6 +20,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -38,6 +41,7 @@ type Store interface {
 	journal.BlobStore
 	journal.ChunkStore
 	journal.FileStore
+	journal.ReceiptStore
 }
 
 // Config describes one restore.
@@ -52,6 +56,8 @@ type Config struct {
 	Models []string
 	// DefaultTier applies to a tenant that has none of its own.
 	DefaultTier settings.Tier
+	// BringBack names the items to restore although they were erased or revoked since; "*" means all.
+	BringBack []string
 	// AcceptsKey reports whether this server issued an API key id for the target tenant.
 	AcceptsKey func(id string) bool
 }
@@ -61,6 +67,9 @@ type job struct {
 	Config
 	id     string // makes the calls to grains idempotent
 	result *granaryv1.RestoreBackupResponse
+
+	erased map[string]time.Time // by target: the last erasure since the backup
+	mu     sync.Mutex           // guards result.Withheld
 }
 
 const (
@@ -115,10 +124,10 @@ func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *jo
 	}
 }
 
-// replay visits the events of a journal in the backup after a position, and verifies their hash chain.
-func (j *job) replay(ctx context.Context, id journal.Identity, chain journal.Chain, visit func(journal.Event) error) error {
+// replay visits the events of a journal after a position, and verifies their hash chain.
+func replay(ctx context.Context, store Store, id journal.Identity, chain journal.Chain, visit func(journal.Event) error) error {
 	for {
-		page, err := j.From.Events(ctx, id, chain.Seq, pageSize)
+		page, err := store.Events(ctx, id, chain.Seq, pageSize)
 		if err != nil || len(page) == 0 {
 			return err
 		}
@@ -133,16 +142,16 @@ func (j *job) replay(ctx context.Context, id journal.Identity, chain journal.Cha
 	}
 }
 
-// fold reads a grain's state in the backup. It calls load with the snapshot, if there is one, and then apply.
-func (j *job) fold(ctx context.Context, id journal.Identity, load func([]byte) error, apply func(journal.Event, kb.Event) error) error {
-	snapshot, err := j.From.LoadSnapshot(ctx, id)
+// fold reads a grain's state from a store. It calls load with the snapshot, if there is one, and then apply.
+func fold(ctx context.Context, store Store, id journal.Identity, load func([]byte) error, apply func(journal.Event, kb.Event) error) error {
+	snapshot, err := store.LoadSnapshot(ctx, id)
 	if err == nil {
 		err = load(snapshot.State)
 	}
 	if err != nil && !errors.Is(err, journal.ErrNotFound) {
 		return err
 	}
-	return j.replay(ctx, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, func(e journal.Event) error {
+	return replay(ctx, store, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, func(e journal.Event) error {
 		event, err := event.Decode(e.Type, e.Data)
 		if err != nil {
 			return err

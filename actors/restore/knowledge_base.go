@@ -23,7 +23,7 @@ const renewEvery = 10 * time.Second
 // workspace and the files that it needs, if the target tenant lacks them.
 func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1.RestoreBackupResponse, error) {
 	j := newJob(cfg)
-	source, err := j.readKnowledgeBase(ctx, from)
+	source, err := j.readKnowledgeBase(ctx, j.From, from)
 	if err != nil {
 		return nil, err
 	}
@@ -38,16 +38,25 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 	if state := tenant.State(reply.GetTenant().GetState()); state == tenant.StateDeleted || state == tenant.StatePurging {
 		return nil, state.Admits()
 	}
+	if err := j.checkDeniedGroups(ctx, source); err != nil {
+		return nil, err
+	}
+	if _, err := j.loadErasures(ctx); err != nil {
+		return nil, err
+	}
+	if _, erased := j.erased[wire.KBName(from)]; erased {
+		j.warn("%s was deleted after the backup, and is restored because you named it. Access rules that changed in between are as in the backup.", from)
+	}
 	if err := j.restoreKnowledgeBase(ctx, source, to); err != nil {
 		return nil, err
 	}
-	return j.result, nil
+	return j.finish(), nil
 }
 
-// readKnowledgeBase returns the state in the backup, or nil if the knowledge base was absent or incomplete.
-func (j *job) readKnowledgeBase(ctx context.Context, id string) (*kb.KB, error) {
+// readKnowledgeBase returns the state in a store, or nil if the knowledge base was absent or incomplete.
+func (j *job) readKnowledgeBase(ctx context.Context, store Store, id string) (*kb.KB, error) {
 	k := kb.New(id)
-	err := j.fold(ctx, journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: id}, func(snapshot []byte) (err error) {
+	err := fold(ctx, store, journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: id}, func(snapshot []byte) (err error) {
 		k, err = kb.Restore(id, snapshot)
 		return err
 	}, func(e journal.Event, event kb.Event) error { return k.Apply(e.Seq, e.Time, event) })
@@ -76,7 +85,7 @@ func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string
 	if err != nil {
 		return err
 	}
-	restored := &granaryv1.RestoredKnowledgeBase{Name: wire.KBName(id), Documents: int64(source.Documents.Len() - source.Documents.Count(kb.StateDeleting)),
+	restored := &granaryv1.RestoredKnowledgeBase{Name: wire.KBName(id), Documents: int64(c.state.Documents.Len() - c.state.Documents.Count(kb.StateDeleting)),
 		Chunks: reply.GetKnowledgeBase().GetChunkCount()}
 	j.result.KnowledgeBases = append(j.result.KnowledgeBases, restored)
 	if source.Generations.UsesVectorStore() && !j.writeExternalVectors(ctx, id) {

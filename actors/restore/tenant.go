@@ -26,8 +26,11 @@ func newJob(cfg Config) *job {
 // a step fails, the completed ones remain, and the error says how to continue.
 func Tenant(ctx context.Context, cfg Config) (*granaryv1.RestoreBackupResponse, error) {
 	j := newJob(cfg)
-	source, err := j.readTenant(ctx)
+	source, err := j.readTenant(ctx, j.From)
 	if err != nil {
+		return nil, err
+	}
+	if err := j.keepRevoked(ctx, source); err != nil {
 		return nil, err
 	}
 	if err := j.restoreSettings(ctx, source); err != nil {
@@ -37,14 +40,14 @@ func Tenant(ctx context.Context, cfg Config) (*granaryv1.RestoreBackupResponse, 
 	entries, _ := source.List("", math.MaxInt)
 	for i := 0; err == nil && i < len(entries); i++ {
 		var state *kb.KB
-		if state, err = j.readKnowledgeBase(ctx, entries[i].ID); state != nil {
+		if state, err = j.readKnowledgeBase(ctx, j.From, entries[i].ID); state != nil && !j.staysErased(wire.KBName(state.ID()), state.CreatedAt()) {
 			err = j.restoreKnowledgeBase(ctx, state, entries[i].ID)
 		}
 	}
 	if err != nil {
 		return nil, j.explainPartial(err, len(entries))
 	}
-	return j.result, nil
+	return j.finish(), nil
 }
 
 func (j *job) explainPartial(err error, total int) error {
@@ -56,9 +59,9 @@ func (j *job) explainPartial(err error, total int) error {
 		"Restore the others one by one, or erase the tenant and start again. Cause: %s", len(j.result.GetKnowledgeBases()), total, cause.Message)
 }
 
-func (j *job) readTenant(ctx context.Context) (*tenant.Tenant, error) {
+func (j *job) readTenant(ctx context.Context, store Store) (*tenant.Tenant, error) {
 	t := tenant.New(j.SourceTenant, j.DefaultTier)
-	err := j.fold(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
+	err := fold(ctx, store, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant}, func(snapshot []byte) (err error) {
 		t, err = tenant.Restore(j.SourceTenant, j.DefaultTier, snapshot)
 		return err
 	}, func(e journal.Event, event kb.Event) error { return t.Apply(e.Seq, event) })
@@ -112,7 +115,7 @@ func (j *job) restoreFile(ctx context.Context, row journal.File) error {
 		return err
 	}
 	f, err := tenant.ReadFile(row.Data)
-	if err != nil {
+	if err != nil || j.staysErased("files/"+f.ID, f.Created) {
 		return err
 	}
 	blob, err := j.copyBlob(ctx, f.Blob)

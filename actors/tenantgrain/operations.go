@@ -81,6 +81,7 @@ var operations = []operation{
 	define(kindLeasedWrite, (*tenantGrain).holdDraft),
 	define(kindWrite, (*tenantGrain).addFile),
 	define(kindWrite, (*tenantGrain).deleteFile),
+	define(kindLeasedWrite, (*tenantGrain).issueUserReceipt),
 
 	// Quotas.
 	define(kindRead, (*tenantGrain).getUsage),

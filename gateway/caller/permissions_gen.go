@@ -100,6 +100,8 @@ var permissions = map[string]permission{
 	"/granary.v1.EncryptionService/RotateKey":                {RoleOperator, scopeCluster},
 	"/granary.v1.EncryptionService/RotateMasterKey":          {RoleOperator, scopeCluster},
 	"/granary.v1.ErasureAdminService/ListTenantErasures":     {RoleOperator, scopeCluster},
+	"/granary.v1.ErasureService/EraseEndUser":                {RoleAdmin, scopeTenant},
+	"/granary.v1.ErasureService/ExportEndUser":               {RoleAdmin, scopeTenant},
 	"/granary.v1.ErasureService/GetErasureReceipt":           {RoleViewer, scopeTenant},
 	"/granary.v1.ErasureService/GetReceiptKey":               {RoleViewer, scopeAnywhere},
 	"/granary.v1.ErasureService/ListErasureReceipts":         {RoleViewer, scopeTenant},

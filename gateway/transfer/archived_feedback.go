@@ -26,7 +26,7 @@ func (e *exporter) feedback(w *archive.Writer) error {
 	if isOmitted(err) {
 		return nil
 	}
-	if err != nil || len(newest.GetFeedback()) == 0 {
+	if err != nil {
 		return err
 	}
 	var tokens []string
@@ -59,6 +59,9 @@ func (e *exporter) listFeedback(token string) (*v1.ListFeedbackResponse, error) 
 }
 
 func writeFeedback(w *archive.Writer, page *v1.ListFeedbackResponse) error {
+	if len(page.GetFeedback()) == 0 {
+		return nil
+	}
 	lines := make([]archive.Feedback, 0, len(page.GetFeedback()))
 	for _, f := range slices.Backward(page.GetFeedback()) {
 		f.Document = f.GetDocument()[strings.LastIndexByte(f.GetDocument(), '/')+1:] // the knowledge base may get another name

@@ -59,7 +59,7 @@ func checkBatch(f journal.Fence, b journal.Batch) error {
 }
 
 func batchCost(b journal.Batch) int {
-	n := 128 * (len(b.SetCounters) + len(b.ClearCounters) + len(b.Usage) + len(b.DropFiles))
+	n := 128 * (len(b.SetCounters) + len(b.ClearCounters) + len(b.Usage) + len(b.DropFiles) + len(b.Tombstones))
 	for _, f := range b.SetFiles {
 		n += 128 + len(f.Data)
 	}
@@ -88,6 +88,13 @@ func appendBatch(t *txn, f journal.Fence, b journal.Batch, now int64) error {
 	}
 	if err := insertEvents(t, id, b.Events); err != nil {
 		return err
+	}
+	for _, e := range b.Tombstones {
+		err := t.exec(`UPDATE events SET data = ?6 WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND seq = ?4 AND type = ?5`,
+			id.Tenant, id.Kind, id.ID, e.Seq, e.Type, e.Data)
+		if err != nil {
+			return err
+		}
 	}
 	for _, r := range b.Idempotency {
 		if err := recordKey(t, id, r, now); err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -38,6 +39,19 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte,
 		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
 	}
 	return value, err
+}
+
+// ListEntries implements journal.TTLStore.
+func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) (keys []string, err error) {
+	if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
+		return nil, err
+	}
+	err = s.read.each(ctx, `SELECT key FROM shelf WHERE tenant = ?1 AND key >= ?2 AND key < ?3 ORDER BY key`,
+		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, func(rows *sql.Rows) error {
+			keys = append(keys, "")
+			return classify(rows.Scan(&keys[len(keys)-1]))
+		})
+	return keys, err
 }
 
 // DeleteEntry implements journal.TTLStore.

@@ -39,6 +39,7 @@ const (
 	withReceipts
 	withUsage
 	withFiles
+	withTombstones
 	appendShapes
 )
 
@@ -91,6 +92,13 @@ const (
 	INSERT INTO files (tenant, id, expires, data)
 	SELECT $1, f.id, f.expires, f.data FROM fenced, unnest($%d::text[], $%d::timestamptz[], $%d::bytea[]) AS f (id, expires, data)
 	ON CONFLICT (tenant, id) DO UPDATE SET expires = excluded.expires, data = excluded.data)`
+	// An upsert of existing rows finds each by its key, and waits for a concurrent re-encryption.
+	appendTombstones = `, buried AS (
+	INSERT INTO events AS e (tenant, kind, id, seq, time, type, principal, request_id, data, remote, hash)
+	SELECT $1, $2, $3, t.seq, now(), t.type, '', '', t.data, '', ''
+	FROM fenced, unnest($%d::bigint[], $%d::text[], $%d::bytea[]) AS t (seq, type, data)
+	WHERE (SELECT true FROM events WHERE tenant = $1 AND kind = $2 AND id = $3 AND seq = t.seq)
+	ON CONFLICT (tenant, kind, id, seq) DO UPDATE SET data = excluded.data WHERE e.type = excluded.type)`
 	appendReceipts = `, unproved AS (
 	DELETE FROM receipts r USING fenced WHERE $%d::boolean AND r.tenant = $1 AND NOT r.cluster), proved AS (
 	INSERT INTO receipts (tenant, name, kb, cluster, time, body)
@@ -142,6 +150,7 @@ func appendStatement(shape int) string {
 	add(withUsage, &with, appendUsage)
 	add(withFiles, &checks, appendUnfiled)
 	add(withFiles, &with, appendFiles)
+	add(withTombstones, &with, appendTombstones)
 	if checks.Len() == 0 {
 		return with.String() + " SELECT true FROM fenced"
 	}

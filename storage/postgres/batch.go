@@ -68,6 +68,9 @@ func appendArgs(f journal.Fence, b journal.Batch) (shape int, args []any) {
 		column(filed, func(f *journal.File) string { return f.ID }),
 		column(filed, func(f *journal.File) *time.Time { return orNull(f.Expires) }),
 		column(filed, func(f *journal.File) []byte { return blob(f.Data) }))
+	add(withTombstones, len(b.Tombstones), column(b.Tombstones, func(e *journal.Event) int64 { return e.Seq }),
+		column(b.Tombstones, func(e *journal.Event) string { return e.Type }),
+		column(b.Tombstones, func(e *journal.Event) []byte { return e.Data }))
 	return shape, args
 }
 

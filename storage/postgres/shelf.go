@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"time"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -36,6 +39,15 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte,
 		return nil, fmt.Errorf("%w: cached value", journal.ErrNotFound)
 	}
 	return value, err
+}
+
+// ListEntries implements journal.TTLStore.
+func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]string, error) {
+	if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
+		return nil, err
+	}
+	return collect(ctx, s.commits.of(tenant), `SELECT key FROM shelf WHERE tenant = $1 AND key >= $2 AND key < $3 ORDER BY key`,
+		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, pgx.RowTo[string])
 }
 
 // DeleteEntry implements journal.TTLStore.

@@ -21,7 +21,7 @@ func eventPlace(id journal.Identity, e *journal.Event) []byte {
 
 // Append implements journal.Store.
 func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) error {
-	if len(b.Events)+len(b.Idempotency)+len(b.SetDeadLetters)+len(b.SetFiles) > 0 && f.Identity.Tenant != "" {
+	if len(b.Events)+len(b.Tombstones)+len(b.Idempotency)+len(b.SetDeadLetters)+len(b.SetFiles) > 0 && f.Identity.Tenant != "" {
 		k, err := s.keysOf(ctx, f.Identity.Tenant)
 		if err != nil {
 			return err
@@ -40,6 +40,13 @@ func (s *Store) sealBatch(k *keys, id journal.Identity, b journal.Batch) (journa
 	for i := range b.Events {
 		e := &b.Events[i]
 		e.Hash = s.sealLink(id, e.Seq, e.Hash)
+		if e.Data, err = s.seal(k, e.Data, true, eventPlace(id, e)); err != nil {
+			return b, err
+		}
+	}
+	b.Tombstones = slices.Clone(b.Tombstones)
+	for i := range b.Tombstones {
+		e := &b.Tombstones[i]
 		if e.Data, err = s.seal(k, e.Data, true, eventPlace(id, e)); err != nil {
 			return b, err
 		}

@@ -1,6 +1,7 @@
 package storagetest
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ func receiptPromises() []promise {
 	return []promise{
 		{"I3_ReceiptsOutliveTheJournalThatWroteThemAndAreWrittenOnce", receiptsOutlive},
 		{"INV13_ReceiptsAreTheTenantsOrTheClustersAndNobodyElses", receiptsAreKeptApart},
+		{"M4_ATombstoneReplacesOnlyItsEventAndKeepsTheChain", tombstonesKeepTheChain},
 		{"INV1_FencedBatchAddsNoReceipt", fencedAddsNoReceipt},
 		{"I3_AttemptsAreCountedAsTheyAreDeleted", attemptsAreCounted},
 		{"I3_ErasureLeavesTheWakeUpOfItsOwnEnd", erasureIsNotForgotten},
@@ -86,6 +88,32 @@ func receiptsAreKeptApart(t *testing.T, s *suite) {
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "acme"})
 	s.wantReceipts(t, journal.ReceiptQuery{Tenant: "umbrella"}, "umbrella/own")
 	s.wantReceipts(t, journal.ReceiptQuery{Cluster: true}, "acme/gone", "umbrella/gone", "acme/end")
+}
+
+func tombstonesKeepTheChain(t *testing.T, s *suite) {
+	id := grain("acme", "k1")
+	old, _ := s.acquire(t, id)
+	var b journal.Batch
+	var hash []byte
+	var tombstones []journal.Event
+	for i, kind := range []string{journal.ErasableType, "other", journal.ErasableType} {
+		e := journal.Event{Seq: int64(i + 1), Time: time.Unix(1, 0).UTC(), Type: kind, Data: []byte(`{"query":"secret"}`)}
+		e.Hash = journal.Link(hash, id, e)
+		hash, b.Events, tombstones = e.Hash, append(b.Events, e), append(tombstones, journal.Tombstone(e.Seq, journal.DataHash(kind, e.Data)))
+	}
+	must(t, s.Journal.Append(s.ctx, old, b))
+	f, head := s.acquire(t, id)
+	wantErr(t, "a previous owner", s.Journal.Append(s.ctx, old, journal.Batch{Head: head, Tombstones: tombstones}), journal.ErrFenced)
+	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Head: head, Tombstones: tombstones[:2]}))
+	events, err := s.Journal.Events(s.ctx, id, 0, 10)
+	must(t, err)
+	var chain journal.Chain
+	for _, e := range events {
+		must(t, chain.Follow(id, e))
+		if bytes.Contains(e.Data, []byte("secret")) != (e.Seq > 1) {
+			t.Errorf("event %d has the data %s", e.Seq, e.Data)
+		}
+	}
 }
 
 func fencedAddsNoReceipt(t *testing.T, s *suite) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -54,6 +55,10 @@ func shelfKeeps(ctx context.Context, t *testing.T, s journal.TTLStore) {
 	wantShelf(ctx, t, s, "acme", "k", []byte("one"))
 	wantShelf(ctx, t, s, "acme", "draft/żółć 1", large)
 	wantShelf(ctx, t, s, "acme", "empty", []byte{})
+	must(t, s.PutEntry(ctx, "other", "draft/2", nil, time.Hour))
+	if keys, err := s.ListEntries(ctx, "acme", "draft/"); err != nil || !slices.Equal(keys, []string{"draft/żółć 1"}) {
+		t.Errorf("the keys with a prefix are %q: %v", keys, err)
+	}
 	must(t, s.PutEntry(ctx, "acme", "k", []byte("two"), 30*24*time.Hour))
 	wantShelf(ctx, t, s, "acme", "k", []byte("two"))
 	must(t, s.DeleteEntry(ctx, "acme", "k"))

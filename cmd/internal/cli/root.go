@@ -42,7 +42,7 @@ binary is both the server and its command-line client.`,
 		search.NewCmd(a), search.NewSuggestCmd(a), search.NewFacetsCmd(a), search.NewAskCmd(a), search.NewFeedbackCmd(a),
 		access.NewLoginCmd(a), access.NewLogoutCmd(a), access.NewWhoamiCmd(a), access.NewWorkspaceCmd(a),
 		access.NewKeyCmd(a), access.NewRoleCmd(a), access.NewRuleCmd(a), access.NewGroupCmd(a),
-		tenant.NewCmd(a), tenant.NewUsageCmd(a), webhook.NewCmd(a), audit.NewCmd(a), audit.NewReceiptCmd(a),
+		tenant.NewCmd(a), tenant.NewUsageCmd(a), webhook.NewCmd(a), audit.NewCmd(a), audit.NewReceiptCmd(a), audit.NewUserCmd(a),
 		cluster.NewCmd(a), backup.NewCmd(a), newMCPCmd(a), newReadyCmd(a), newVersionCmd(a),
 	)
 	root.AddCommand(a.Env.ExtraCommands...)
@@ -82,7 +82,7 @@ func arrange(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
-		{"Tenant administration:", "tenant usage workspace role group rule key webhook audit receipt"},
+		{"Tenant administration:", "tenant usage workspace role group rule key webhook audit receipt user"},
 		{"Server and cluster:", "serve ready cluster backup token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

@@ -16,9 +16,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 )
@@ -179,14 +181,14 @@ func TestO1_KnowledgeBaseAndTenantRestoreIntoARunningServer(t *testing.T) {
 		t.Errorf("a restored document outlives its file:\n%s", got)
 	}
 	w.awaitReceipts(s.Clients, 5)
-	w.run(s, "restore", path, "--kb", "farm")
+	w.run(s, "restore", path, "--kb", "farm", "--bring-back", w.file)
 	s.Restart()
 	w.expectSame(s.Clients, "farm", want)
 	s.Settle(t, s.AddText(t, "farm", "new", "A write after the restore.").GetName())
 	w.expectAuditVerifies(s.Clients)
 
 	w.expectFailure(s, "MASTER_KEY_MISSING", "restore", path, "--kb", "farm", "--as", "acme/farm")
-	if out := w.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", w.masterKey); !strings.Contains(out, "API keys not restored: 1") {
+	if out := w.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", w.masterKey, "--bring-back", "*"); !strings.Contains(out, "API keys not restored: 1") {
 		t.Errorf("no warning about the API key: %s", out)
 	}
 	acme := w.admin(s, "acme")
@@ -246,4 +248,58 @@ func TestO1_ScheduledBackupRestoresWithTheKeyInTheDataDirectory(t *testing.T) {
 	}
 	w.run(nil, "restore", files[0], "--master-key-file", filepath.Join(s.Data, "master-key"), "--data", target)
 	nodetest.Start(t, func(c *node.Config) { c.Data = target })
+}
+
+func TestARestoreKeepsErasuresAndRevocations_M4(t *testing.T) {
+	t.Parallel()
+	w, ctx := newBackupWorld(t), t.Context()
+	s := w.start("")
+	w.populate(s)
+	const docs = "knowledgeBases/farm/documents/"
+	setRule := func(id string, rule *granaryv1.AccessRule) {
+		w.must(s.Documents.UpdateDocument(ctx, &granaryv1.UpdateDocumentRequest{Document: &granaryv1.Document{Name: docs + id, Access: rule},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}))
+	}
+	w.must(s.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "temps", Members: []string{"user:u1"}}))
+	setRule("large", &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{kb.Everyone}}}, Deny: []string{"group:temps"}})
+	path := w.create(s)
+	w.must(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: docs + "mill"}))
+	w.must(s.Files.DeleteFile(ctx, &granaryv1.DeleteFileRequest{Name: w.file}))
+	w.must(s.Access.RemoveRoleBinding(ctx, &granaryv1.RemoveRoleBindingRequest{Subject: "bob"}))
+	setRule("silo", &granaryv1.AccessRule{Allow: []*granaryv1.AllowList{{Principals: []string{"user:ada"}}}})
+	w.awaitReceipts(s.Clients, 4)
+	expect := func(c *nodetest.Clients, base, want string) {
+		t.Helper()
+		var got []string
+		for _, d := range ok(c.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{Parent: base}))(t).GetDocuments() {
+			if d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
+				got = append(got, d.GetDisplayName())
+			}
+		}
+		if slices.Sort(got); strings.Join(got, " ") != want {
+			t.Errorf("%s shows %q, want %s", base, got, want)
+		}
+	}
+	viewer := nodetest.Dial(t, s.URL, w.apiKey)
+	out := w.run(s, "restore", path, "--kb", "farm", "--as", "copy")
+	if !strings.Contains(out, docs+"mill") || !strings.Contains(out, docs+"silo/access") || !strings.Contains(out, w.file) {
+		t.Errorf("the restore does not list what it withheld: %s", out)
+	}
+	expect(s.Clients, "copy", "large silo tractor")
+	expect(viewer, "copy", "large tractor")
+	w.awaitReceipts(s.Clients, 6) // the copy erases what it withheld
+
+	w.must(s.KBs.DeleteKnowledgeBase(ctx, &granaryv1.DeleteKnowledgeBaseRequest{Name: "farm"}))
+	w.awaitReceipts(s.Clients, 7)
+	w.run(s, "restore", path, "--kb", "farm", "--as", "second", "--bring-back", docs+"mill")
+	expect(s.Clients, "second", "large mill silo tractor")
+	w.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", w.masterKey)
+	acme := w.admin(s, "acme")
+	bases, roles := ok(acme.KBs.ListKnowledgeBases(ctx, &granaryv1.ListKnowledgeBasesRequest{}))(t), ok(acme.Access.ListRoleBindings(ctx, &granaryv1.ListRoleBindingsRequest{}))(t)
+	if len(bases.GetKnowledgeBases())+len(roles.GetBindings()) > 0 {
+		t.Errorf("the restored tenant has %v and %v", bases, roles)
+	}
+
+	w.must(s.Groups.DeleteGroup(ctx, &granaryv1.DeleteGroupRequest{Group: "temps"}))
+	w.expectFailure(s, "GROUP_NOT_FOUND", "restore", path, "--kb", "farm")
 }

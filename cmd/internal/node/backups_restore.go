@@ -40,7 +40,7 @@ func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.Restore
 		return nil, restoreError(err)
 	}
 	defer func() { _ = staged.Close() }() // it is discarded
-	cfg := restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: spec.GetSourceTenant(), Models: models,
+	cfg := restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: spec.GetSourceTenant(), Models: models, BringBack: spec.GetBringBack(),
 		DefaultTier: settings.Tier(n.cfg.Tier), AcceptsKey: func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) }}
 	var result *v1.RestoreBackupResponse
 	if source := spec.GetSourceKnowledgeBase(); source != "" {

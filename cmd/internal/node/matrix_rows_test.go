@@ -209,6 +209,8 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 		return &granaryv1.GetErasureReceiptRequest{Name: m.receipt}
 	}),
 	"ListErasureReceipts": one(func(m *matrix) proto.Message { return &granaryv1.ListErasureReceiptsRequest{KnowledgeBase: m.name()} }),
+	"ExportEndUser":       one(func(*matrix) proto.Message { return &granaryv1.ExportEndUserRequest{User: "nobody"} }),
+	"EraseEndUser":        one(func(*matrix) proto.Message { return &granaryv1.EraseEndUserRequest{User: "nobody"} }),
 	"GetReceiptKey":       one(func(*matrix) proto.Message { return &granaryv1.GetReceiptKeyRequest{} }),
 	"ListTenantErasures":  one(func(*matrix) proto.Message { return &granaryv1.ListTenantErasuresRequest{} }),
 

@@ -226,7 +226,7 @@ func (m *matrix) outsiders() map[string]string {
 // unlike are methods whose answer is another each time, whatever there is: what is
 // compared of them is the code. GetUsage counts itself.
 var unlike = map[string]bool{"AppendUpload": true, "CreateApiKey": true, "ListApiKeys": true, "GetApiKey": true, "WhoAmI": true, "GetUsage": true, "ExportTenant": true,
-	"CreateFile": true, "UploadFile": true, "UploadPart": true,
+	"CreateFile": true, "UploadFile": true, "UploadPart": true, "EraseEndUser": true,
 	// What is not there is told by its name.
 	"GetFile": true, "DownloadFile": true, "DeleteFile": true,
 	"CreateWebhook": true, "ListWebhooks": true, "GetWebhook": true, "UpdateWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true,

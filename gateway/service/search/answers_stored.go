@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -11,18 +12,13 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
-
-// Conversations keeps the conversations that previous_answer_id continues; [journal.TTLStore] satisfies it.
-type Conversations interface {
-	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
-	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
-}
 
 // Limits of a stored conversation. The LLM reads no more of a turn than storedTextBytes.
 const (
@@ -65,16 +61,23 @@ func (t *storedTurn) add(s *v1.AnswerStatement) {
 	}
 }
 
-// conversationKey binds an answer's id to its caller, so that nobody else can continue the conversation.
-func conversationKey(ctx context.Context, req *v1.AskRequest, id string) string {
-	p := caller.FromContext(ctx).Principal
-	return fmt.Sprintf("answers/%x", sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q", p.Subject, p.Scoped, req.GetAsUser().GetUser(), id)))
+// conversationKey binds an answer's id to its caller, so that nobody else can continue the conversation. It starts
+// with the user, so that their conversations can be erased. formerKey is the key under which release 0.3 stored it.
+func conversationKey(ctx context.Context, req *v1.AskRequest, id string) (key, formerKey string) {
+	p, asUser := caller.FromContext(ctx).Principal, req.GetAsUser().GetUser()
+	hash := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q", p.Subject, p.Scoped, asUser, id)))
+	return service.ConversationPrefix(cmp.Or(asUser, p.User, p.Subject)) + hash, "answers/" + hash
 }
 
 // loadConversation returns the turns of the conversation that a request continues, followed by its history.
 func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turns []storedTurn, err error) {
 	if id := req.GetPreviousAnswerId(); id != "" {
-		data, err := s.cfg.Conversations.GetEntry(ctx, caller.FromContext(ctx).Principal.Tenant, conversationKey(ctx, req, id))
+		tenant := caller.FromContext(ctx).Principal.Tenant
+		key, formerKey := conversationKey(ctx, req, id)
+		data, err := s.cfg.Conversations.GetEntry(ctx, tenant, key)
+		if errors.Is(err, journal.ErrNotFound) {
+			data, err = s.cfg.Conversations.GetEntry(ctx, tenant, formerKey)
+		}
 		switch {
 		case errors.Is(err, journal.ErrNotFound):
 			return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonAnswerNotFound,
@@ -139,7 +142,8 @@ func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id s
 	defer cancel()
 	data, err := json.Marshal(turns[max(0, len(turns)-storedTurns):])
 	if err == nil {
-		err = s.cfg.Conversations.PutEntry(ctx, caller.FromContext(ctx).Principal.Tenant, conversationKey(ctx, req, id), data, conversationTTL)
+		key, _ := conversationKey(ctx, req, id)
+		err = s.cfg.Conversations.PutEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key, data, conversationTTL)
 	}
 	if err != nil {
 		s.Log.WarnContext(ctx, "failed to store a conversation", "error", err)

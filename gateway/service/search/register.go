@@ -12,7 +12,7 @@ type Config struct {
 	MultiSearcher MultiSearcher
 	Answers       Answerer
 	AnswersAtOnce int
-	Conversations Conversations
+	Conversations service.Conversations
 }
 
 // base is embedded in each service.

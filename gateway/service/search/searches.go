@@ -3,6 +3,8 @@ package search
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
@@ -56,7 +58,12 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
 		GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}}, req.GetRequestId())
-	return &v1.GiveFeedbackResponse{Feedback: reply.GetFeedback()}, rpc.Check(reply.GetFeedback(), err)
+	if err := rpc.Check(reply.GetFeedback(), err); err != nil {
+		return nil, err
+	}
+	given := proto.CloneOf(reply.GetFeedback()) // the grain omits the texts, because it stores its reply
+	given.Query, given.Comment = req.GetFeedback().GetQuery(), req.GetFeedback().GetComment()
+	return &v1.GiveFeedbackResponse{Feedback: given}, nil
 }
 
 // ListFeedback implements the service.

@@ -167,7 +167,8 @@ func receiptProto(row journal.Receipt) (*v1.ErasureReceipt, error) {
 		Name: r.Name, Target: r.Target, Uid: r.UID, Tenant: r.Tenant, RequestedBy: r.RequestedBy, Reason: r.Reason,
 		RequestTime: timestamppb.New(r.RequestTime), CompleteTime: timestamppb.New(r.CompleteTime),
 		Counts: &v1.ErasureCounts{KnowledgeBases: c.KnowledgeBases, Documents: c.Documents, Chunks: c.Chunks, Vectors: c.Vectors,
-			Blobs: c.Blobs, Events: c.Events, CachedChunks: c.CachedChunks, AccessEntries: c.AccessEntries},
+			Blobs: c.Blobs, Events: c.Events, CachedChunks: c.CachedChunks, AccessEntries: c.AccessEntries,
+			Feedback: c.Feedback, Conversations: c.Conversations},
 		KeyDestroyed: r.KeyDestroyed, Node: r.Node, Envelope: row.Body,
 	}, nil
 }

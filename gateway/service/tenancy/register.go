@@ -12,6 +12,7 @@ import (
 
 // Config is what the services need besides the backend. The gateway's Config documents each field.
 type Config struct {
+	Conversations     service.Conversations
 	AnswersConfigured bool
 	KeyPepper         caller.Secret
 	CheckScopeFilter  func(filter string) error

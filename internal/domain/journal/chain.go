@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
+	"strings"
 )
 
 // A journal is a hash chain: each event's hash covers the previous hash and the whole event.
@@ -27,13 +29,30 @@ const eventTag = "granary journal event 1\x00"
 // empty prev starts a chain. Data is included by its hash, so a chain can be verified without
 // access to the data, and after the data is deleted.
 func Link(prev []byte, id Identity, e Event) []byte {
-	return LinkData(prev, id, e, DataHash(e.Data))
+	return LinkData(prev, id, e, DataHash(e.Type, e.Data))
 }
 
-// DataHash returns the hash that represents an event's data in its link.
-func DataHash(data []byte) []byte {
+// DataHash returns the hash that represents an event's data in its link. For a tombstone, that is the hash of the
+// data that it replaced.
+func DataHash(eventType string, data []byte) []byte {
+	if rest, ok := bytes.CutPrefix(data, []byte(tombstonePrefix)); ok && eventType == ErasableType {
+		if sum, err := hex.DecodeString(strings.TrimSuffix(string(rest), `"}`)); err == nil && len(sum) == HashSize {
+			return sum
+		}
+	}
 	sum := sha256.Sum256(data)
 	return sum[:]
+}
+
+// ErasableType is the only type of event whose data may be replaced by a tombstone. It holds an end user's words.
+const ErasableType = "feedback.given"
+
+const tombstonePrefix = `{"erased_sha256":"`
+
+// Tombstone returns the replacement of an event whose data has this hash. The chain stays valid, and the data decodes
+// as an empty event.
+func Tombstone(seq int64, dataHash []byte) Event {
+	return Event{Seq: seq, Type: ErasableType, Data: fmt.Appendf(nil, `%s%x"}`, tombstonePrefix, dataHash)}
 }
 
 // LinkData is [Link] of an event of which only the SHA-256 of its data is known.

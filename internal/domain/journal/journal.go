@@ -163,6 +163,9 @@ type Batch struct {
 	ClearWakeups []string      // keys to delete; unknown keys are ignored
 	ClaimBlobs   []string      // blob ids that now belong to this grain (see BlobStore)
 
+	// Tombstones replace the data of earlier events with the same Seq and Type; see [Tombstone]. Others are ignored.
+	Tombstones []Event
+
 	SetDeadLetters   []DeadLetter // inserted or replaced
 	ClearDeadLetters []string     // keys to delete; unknown keys are ignored
 

@@ -16,6 +16,8 @@ type TTLStore interface {
 	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
 	// GetEntry returns a value, or ErrNotFound if it is missing or expired.
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
+	// ListEntries returns the keys that start with prefix, in order. It may include expired ones.
+	ListEntries(ctx context.Context, tenant, prefix string) ([]string, error)
 	// DeleteEntry removes a value; unknown keys are no error.
 	DeleteEntry(ctx context.Context, tenant, key string) error
 	// ClearEntries removes all values of a tenant.

@@ -255,6 +255,20 @@ func (p Policy) intersect(a, b *AccessRule) *AccessRule {
 	return both
 }
 
+// Narrow returns a rule that admits only those who pass both rule and the lists of other, or nil if other excludes
+// none of rule's readers. other may be from another revision, and nil admits everyone.
+func (p Policy) Narrow(rule, other *AccessRule) *AccessRule {
+	if other == nil {
+		return nil
+	}
+	inline := &AccessRule{Allow: other.Allow, Deny: other.Deny}
+	inline.ID = inline.derivedID()
+	if both := p.intersect(rule, inline); both != rule {
+		return both
+	}
+	return nil
+}
+
 // implies reports whether the lists show that everybody who passes r also passes o.
 func (r *AccessRule) implies(o *AccessRule) bool {
 	within := func(list, sorted []string) bool {

@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -177,6 +178,26 @@ func TestRulesAreRefusedWhereTheyCannotBeEnforced_M1(t *testing.T) {
 	for _, e := range []Event{a.Events[0], &DocumentAccessChanged{ID: "a"}, &AccessRuleSet{Rule: rule}} {
 		if err := Fit(FormatSecond, []Event{e}); !Is(err, ReasonUpgradeUnfinished) {
 			t.Errorf("%s in the previous format: %v", e.Type(), err)
+		}
+	}
+}
+
+func TestANarrowedRuleAdmitsOnlyTheReadersOfBoth_M4(t *testing.T) {
+	rules := []*AccessRule{nil, mustRule(t, "", nil, []string{"user:a"}), mustRule(t, "named", nil, []string{"user:a", "user:b"}),
+		mustRule(t, "", []string{"user:a"}, []string{Everyone}), mustRule(t, "", nil, []string{"user:b", "user:c"})}
+	for i, rule := range rules {
+		for j, other := range rules {
+			both := cmp.Or(Policy{}.Narrow(rule, other), rule)
+			for _, user := range []string{"user:a", "user:b", "user:c", "user:d"} {
+				r := NewReader([]string{user})
+				admits := func(rule *AccessRule) bool { return Policy{}.Allows(&r, rule) }
+				if admits(both) != (admits(rule) && admits(other)) {
+					t.Errorf("rule %d narrowed to rule %d admits %s: %t", i, j, user, admits(both))
+				}
+			}
+		}
+		if (Policy{}).Narrow(rule, rule) != nil {
+			t.Errorf("rule %d narrows itself", i)
 		}
 	}
 }

@@ -62,6 +62,7 @@ func samples() []kb.Event {
 		&kb.TestQuestionsChanged{Set: []kb.TestQuestion{{ID: "q2", Query: "q", Documents: []string{"a"}, Phrase: "p"}}, Removed: []string{"q1"}},
 		&kb.TestRunRecorded{TestRun: kb.TestRun{Number: 1, Label: "l", Revision: 2, Retrieval: full(3).Retrieval, Model: "m", QuestionsHash: "h", Fallbacks: 1, Unsettled: true,
 			Score: kb.TestScore{Questions: 1, HitRate: 1, FirstHitRate: 1, MeanRank: 1, MeanReciprocalRank: 1}}, Results: []kb.TestResult{{Question: "q2", Rank: 1}}},
+		&kb.FeedbackErased{Seqs: []int64{3, 7}},
 		&kb.FeedbackGiven{Feedback: kb.Feedback{ID: "f", Rating: 4, Kind: kb.FeedbackWrong, Comment: "c", Query: "q", Search: "s", Document: "a", Chunk: ptr(2)},
 			By: "p", At: epoch},
 		&tenant.Configured{Config: full(3), Version: 4},

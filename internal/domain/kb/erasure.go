@@ -28,6 +28,8 @@ type ErasureCounts struct {
 	Events         int64 `json:"events"`
 	CachedChunks   int64 `json:"cached_chunks"`
 	AccessEntries  int64 `json:"access_entries,omitempty"`
+	Feedback       int64 `json:"feedback,omitempty"`
+	Conversations  int64 `json:"conversations,omitempty"`
 }
 
 // Add sums counts.
@@ -40,6 +42,8 @@ func (c *ErasureCounts) Add(o ErasureCounts) {
 	c.Events += o.Events
 	c.CachedChunks += o.CachedChunks
 	c.AccessEntries += o.AccessEntries
+	c.Feedback += o.Feedback
+	c.Conversations += o.Conversations
 }
 
 // Events of erasures.

@@ -246,6 +246,7 @@ func Events() []Event {
 		&DocumentPaused{}, &DocumentRetried{}, &DocumentFailed{}, &DocumentCancelled{}, &DocumentDeleteRequested{},
 		&DocumentDeleted{},
 		&FeedbackGiven{},
+		&FeedbackErased{},
 		&GenerationBegun{}, &DocumentBuilt{}, &GenerationPaused{}, &GenerationResumed{}, &GenerationPromoted{},
 		&GenerationRolledBack{}, &GenerationEnded{}, &VectorsCollected{},
 		&ConnectorSet{}, &ConnectorRemoved{}, &ConnectorRunBegun{}, &ConnectorRunEnded{},

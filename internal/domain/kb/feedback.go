@@ -1,6 +1,12 @@
 package kb
 
-import "time"
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
 
 // Evaluation is the part of a [KB] that holds feedback, test questions and test runs.
 type Evaluation struct {
@@ -52,12 +58,33 @@ type FeedbackGiven struct {
 // Type implements Event.
 func (*FeedbackGiven) Type() string { return "feedback.given" }
 
+// Author returns the subject that gave the feedback. principal is that of its event.
+func (e *FeedbackGiven) Author(principal string) string {
+	if e.At.IsZero() {
+		return principal
+	}
+	return e.By
+}
+
+// IsErased reports whether the event was decoded from a tombstone. All other feedback has a rating.
+func (e *FeedbackGiven) IsErased() bool { return e.Rating == 0 }
+
+// FeedbackErased records that the data of feedback events was removed from the journal, in the same commit.
+type FeedbackErased struct {
+	Seqs []int64 `json:"seqs"` // ascending
+}
+
+// Type implements Event.
+func (*FeedbackErased) Type() string { return "feedback.erased" }
+
 // FeedbackMark locates a feedback entry in the journal.
 type FeedbackMark struct {
 	Seq      int64        `json:"seq"`
 	Kind     FeedbackKind `json:"kind,omitempty"`
 	Rating   uint8        `json:"rating,omitempty"`
 	Document string       `json:"document,omitempty"`
+	// Erased marks keep their position, so that a replay of the tombstones gives the same state.
+	Erased bool `json:"erased,omitempty"`
 }
 
 // GiveFeedback decides to record feedback. Feedback from an archive may refer to a deleted document.
@@ -113,10 +140,29 @@ func (ev *Evaluation) apply(seq int64, at time.Time, e Event) {
 		if len(ev.feedback) >= MaxFeedback {
 			ev.feedback = ev.feedback[1:] // not shifted in place: a snapshot may be reading the slice
 		}
-		ev.feedback = append(ev.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document})
+		ev.feedback = append(ev.feedback, FeedbackMark{seq, e.Kind, uint8(e.Rating), e.Document, e.IsErased()})
+	case *FeedbackErased:
+		ev.feedback = slices.Clone(ev.feedback)
+		for i, m := range ev.feedback {
+			if _, erased := slices.BinarySearch(e.Seqs, m.Seq); erased {
+				ev.feedback[i] = FeedbackMark{Seq: m.Seq, Erased: true}
+			}
+		}
 	case *TestQuestionsChanged:
 		ev.tests = ev.testSet().changed(e)
 	case *TestRunRecorded:
 		ev.tests = ev.testSet().withRun(TestRunMark{e.TestRun, seq, at})
 	}
 }
+
+// UserIDsOf returns the ids of the end users that a subject can stand for: that of an access token, and that of a
+// scoped token.
+func UserIDsOf(subject string) []string {
+	if id, ok := strings.CutPrefix(subject, UserPrefix); ok {
+		return []string{subject, id}
+	}
+	return []string{subject}
+}
+
+// UserTarget names an end user in an erasure receipt, which outlives the data and so must not contain the id.
+func UserTarget(id string) string { return fmt.Sprintf("endUsers/%x", sha256.Sum256([]byte(id))) }

@@ -24,7 +24,8 @@ const (
 	FormatFirst  = 1 // of release 4e08b37
 	FormatSecond = 2 // of release 85d7d99
 	FormatThird  = 3 // of release 9e7922e8
-	FormatNewest = 3 // the one that this code writes
+	FormatFourth = 4 // unreleased
+	FormatNewest = 4 // the one that this code writes
 )
 
 // The released formats have a line for each kind of event, with its fields. They never change.

@@ -187,7 +187,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		k.Access.applyNamedRule(seq, e.Rule.id(), e.Rule)
 	case *AccessRuleDeleted:
 		k.Access.applyNamedRule(seq, e.ID, nil)
-	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
+	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
 	case *ConnectorSet, *ConnectorRemoved, *ConnectorRunBegun, *ConnectorRunEnded:
 		k.Connectors.apply(at, e)

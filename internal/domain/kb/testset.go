@@ -106,7 +106,7 @@ func (ev *Evaluation) ContentRevision() int64 { return ev.owner.revision - ev.re
 // countRemarks counts consecutive feedback and test events.
 func (ev *Evaluation) countRemarks(e Event) {
 	switch e.(type) {
-	case *FeedbackGiven, *TestQuestionsChanged, *TestRunRecorded:
+	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
 		ev.remarks++
 	default:
 		ev.remarks = 0

@@ -49,3 +49,24 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	}
 	return events, nil
 }
+
+// KeepRevoked changes a tenant that was read from a backup so that it grants nothing that its present state has
+// revoked. withhold decides for each item by its name. Groups get their present members, since a new member of a denied
+// group is a revocation too.
+func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
+	t.keys = slices.DeleteFunc(t.keys, func(k APIKey) bool {
+		return !slices.ContainsFunc(present.keys, func(p APIKey) bool { return p.ID == k.ID }) && withhold("apiKeys/"+k.ID)
+	})
+	t.bindings = slices.DeleteFunc(t.bindings, func(b Binding) bool {
+		isKept := slices.ContainsFunc(present.Bindings(b.Subject), func(p Binding) bool {
+			return p.Group == b.Group && p.Grant.Workspace == b.Grant.Workspace && p.Grant.KnowledgeBase == b.Grant.KnowledgeBase &&
+				p.Grant.Role.Covers(b.Grant.Role) && (p.Grant.seesAll() || !b.Grant.seesAll())
+		})
+		return !isKept && withhold("roles/"+b.Subject)
+	})
+	for id, before := range t.groups.members {
+		if now := present.groups.members[id]; !slices.Equal(before, now) && withhold("groups/"+id) {
+			t.groups.apply(id, without(now, before), without(before, now))
+		}
+	}
+}

@@ -31,7 +31,7 @@ how much data was removed. Receipts are signed by the server and can be verified
   granary receipt key > receipts.pem
   granary receipt verify receipt.json --public-key receipts.pem`,
 	}))
-	cmd.AddCommand(newReceiptListCmd(a), newReceiptGetCmd(a), newReceiptKeyCmd(a), newReceiptVerifyCmd(a))
+	cmd.AddCommand(newReceiptListCmd(a), newReceiptGetCmd(a), newReceiptKeyCmd(a), newReceiptVerifyCmd(a), newReceiptReplayCmd(a))
 	return cmd
 }
 
@@ -158,7 +158,7 @@ func readPublicKey(path string) (ed25519.PublicKey, error) {
 
 // printReceipt prints what a receipt says.
 func printReceipt(o *output.Printer, r kb.Receipt) {
-	o.Pairs(nil, [][2]string{
+	pairs := [][2]string{
 		{"signature", "valid"},
 		{"receipt", r.Name},
 		{"erased", r.Target},
@@ -176,5 +176,9 @@ func printReceipt(o *output.Printer, r kb.Receipt) {
 		{"cached chunks", fmt.Sprint(r.Counts.CachedChunks)},
 		{"key destroyed", output.YesNo(r.KeyDestroyed)},
 		{"node", r.Node},
-	})
+	}
+	if c := r.Counts; c.Feedback+c.Conversations > 0 {
+		pairs = append(pairs, [2]string{"feedback", fmt.Sprint(c.Feedback)}, [2]string{"conversations", fmt.Sprint(c.Conversations)})
+	}
+	o.Pairs(nil, pairs)
 }

@@ -61,6 +61,7 @@ type restoreOptions struct {
 	keys           *sealed.BackupKeyring // nil if no key is given
 	data, store    string
 	tenant, kb, as string
+	bringBack      []string
 }
 
 func newRestoreCmd(a *cmdutil.App) *cobra.Command {
@@ -77,7 +78,8 @@ With --tenant or --kb, restores only that into a running server. This needs an o
 the master key only for another target tenant, or if the server does not have it. Nothing is
 overwritten: if the name is in use, choose another with --as.
 
-A restore brings back data that was erased and API keys that were revoked after the backup.` + bucketHelp,
+A running server keeps erased and revoked what it has erased and revoked since the backup, and the
+restore lists it. A full restore cannot know these changes, and undoes them.` + bucketHelp,
 		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
   granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
   granary backup restore granary.backup --tenant acme
@@ -90,6 +92,7 @@ A restore brings back data that was erased and API keys that were revoked after 
 	f.StringVar(&o.tenant, "tenant", "", "restore only this tenant, or look for --kb in it")
 	f.StringVar(&o.kb, "kb", "", "restore only this knowledge base")
 	f.StringVar(&o.as, "as", "", "new name of the tenant, or with --kb of the knowledge base; TENANT/NAME selects another tenant")
+	f.StringArrayVar(&o.bringBack, "bring-back", nil, "restore this `item` although it was erased or revoked since the backup, or * for all; repeatable")
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -122,6 +125,8 @@ func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
 		o.store = cmp.Or(o.store, env.Getenv("GRANARY_STORE"))
 	}
 	switch {
+	case len(o.bringBack) > 0:
+		return cmdutil.Usagef("--bring-back requires --tenant or --kb")
 	case o.as != "":
 		return cmdutil.Usagef("--as requires --tenant or --kb")
 	case (o.data == "") == (o.store == ""):
@@ -183,6 +188,7 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 	default:
 		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
+	out.Notef("the backup does not know what was erased or revoked after it; repeat those revocations before you admit clients, and the erasures with: granary receipt replay")
 	out.Notef("webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume")
 	if summary.Bucket {
 		out.Notef("all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket")

@@ -62,7 +62,7 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 		return nil, &cmdutil.Failure{Reason: kb.ReasonKnowledgeBaseNotFound, Notes: hint,
 			Message: fmt.Sprintf("the backup has no knowledge base %q", strings.TrimPrefix(tenant+"/"+name, "/"))}
 	}
-	spec := &granaryv1.RestoreBackupSpec{SourceTenant: found[0], SourceKnowledgeBase: name}
+	spec := &granaryv1.RestoreBackupSpec{SourceTenant: found[0], SourceKnowledgeBase: name, BringBack: o.bringBack}
 	switch first, second, both := strings.Cut(o.as, "/"); {
 	case name == "":
 		spec.Tenant = resource.TenantID(o.as)
@@ -130,6 +130,9 @@ func printRestoredPart(o *output.Printer, res *granaryv1.RestoreBackupResponse, 
 	}
 	if wholeTenant {
 		o.Printf("restored tenant %s\n", tenant)
+	}
+	for _, name := range res.GetWithheld() {
+		o.Printf("stays erased or revoked: %s\n", output.OneLine(name))
 	}
 	for _, warning := range res.GetWarnings() {
 		o.Notef("%s", output.Sanitize(warning))

@@ -115,7 +115,7 @@ func exportEvent(e journal.Event, data bool) *Event {
 	if data {
 		out.Data = e.Data
 	} else {
-		out.DataSHA256 = journal.DataHash(e.Data)
+		out.DataSHA256 = journal.DataHash(e.Type, e.Data)
 	}
 	return out
 }
@@ -123,7 +123,7 @@ func exportEvent(e journal.Event, data bool) *Event {
 func (e *Event) link(prev []byte, id journal.Identity) []byte {
 	data := e.DataSHA256
 	if data == nil {
-		data = journal.DataHash(e.Data)
+		data = journal.DataHash(e.Type, e.Data)
 	}
 	return journal.LinkData(prev, id, journal.Event{Seq: e.Seq, Time: e.Time, Type: e.Type, Principal: e.Principal, Remote: e.Remote,
 		RequestID: e.RequestID}, data)

@@ -117,7 +117,10 @@ type RestoreBackupSpec struct {
 	// The master key that wraps the backup's keys, in the format of a master key file. It is not
 	// stored. Default: the server's master keys. It is required if tenant differs from source_tenant.
 	// The CLI sends a one-time key, never your own.
-	MasterKey     string `protobuf:"bytes,5,opt,name=master_key,json=masterKey,proto3" json:"master_key,omitempty"`
+	MasterKey string `protobuf:"bytes,5,opt,name=master_key,json=masterKey,proto3" json:"master_key,omitempty"`
+	// Items to restore although they were erased or revoked after the backup, named as in
+	// RestoreBackupResponse.withheld. "*" restores all of them.
+	BringBack     []string `protobuf:"bytes,6,rep,name=bring_back,json=bringBack,proto3" json:"bring_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -185,6 +188,13 @@ func (x *RestoreBackupSpec) GetMasterKey() string {
 		return x.MasterKey
 	}
 	return ""
+}
+
+func (x *RestoreBackupSpec) GetBringBack() []string {
+	if x != nil {
+		return x.BringBack
+	}
+	return nil
 }
 
 type RestoreBackupRequest struct {
@@ -341,7 +351,12 @@ type RestoreBackupResponse struct {
 	Tenant         string                   `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	KnowledgeBases []*RestoredKnowledgeBase `protobuf:"bytes,2,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
 	// What is left to do, such as resuming webhooks or recreating API keys.
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// What the backup has and the restore left out, because it was erased or revoked since. Each is
+	// knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
+	// files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
+	// the backup.
+	Withheld      []string `protobuf:"bytes,4,rep,name=withheld,proto3" json:"withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +412,13 @@ func (x *RestoreBackupResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *RestoreBackupResponse) GetWithheld() []string {
+	if x != nil {
+		return x.Withheld
+	}
+	return nil
+}
+
 var File_granary_v1_backup_proto protoreflect.FileDescriptor
 
 const file_granary_v1_backup_proto_rawDesc = "" +
@@ -405,14 +427,17 @@ const file_granary_v1_backup_proto_rawDesc = "" +
 	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgranary/v1/permission.proto\"\x15\n" +
 	"\x13StreamBackupRequest\"*\n" +
 	"\x14StreamBackupResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\x87\x03\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\xb8\x03\n" +
 	"\x11RestoreBackupSpec\x12O\n" +
 	"\rsource_tenant\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\fsourceTenant\x12_\n" +
 	"\x15source_knowledge_base\x18\x02 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\x13sourceKnowledgeBase\x12C\n" +
 	"\x06tenant\x18\x03 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\x06tenant\x12R\n" +
 	"\x0eknowledge_base\x18\x04 \x01(\tB+\xbaH(r&\x18?2\"^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12'\n" +
 	"\n" +
-	"master_key\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\tmasterKey\"{\n" +
+	"master_key\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\tmasterKey\x12/\n" +
+	"\n" +
+	"bring_back\x18\x06 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\xe8\a\"\x05r\x03\x18\x80\x04R\tbringBack\"{\n" +
 	"\x14RestoreBackupRequest\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1d.granary.v1.RestoreBackupSpecH\x00R\x04spec\x12\x1f\n" +
 	"\x04data\x18\x02 \x01(\fB\t\xbaH\x06z\x04\x18\x80\x80@H\x00R\x04dataB\r\n" +
@@ -420,11 +445,12 @@ const file_granary_v1_backup_proto_rawDesc = "" +
 	"\x15RestoredKnowledgeBase\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12\x16\n" +
-	"\x06chunks\x18\x03 \x01(\x03R\x06chunks\"\x97\x01\n" +
+	"\x06chunks\x18\x03 \x01(\x03R\x06chunks\"\xb3\x01\n" +
 	"\x15RestoreBackupResponse\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12J\n" +
 	"\x0fknowledge_bases\x18\x02 \x03(\v2!.granary.v1.RestoredKnowledgeBaseR\x0eknowledgeBases\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings2\xd0\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x1a\n" +
+	"\bwithheld\x18\x04 \x03(\tR\bwithheld2\xd0\x01\n" +
 	"\rBackupService\x12]\n" +
 	"\fStreamBackup\x12\x1f.granary.v1.StreamBackupRequest\x1a .granary.v1.StreamBackupResponse\"\b\xda\xd4\x18\x04\b\x04\x10\x040\x01\x12`\n" +
 	"\rRestoreBackup\x12 .granary.v1.RestoreBackupRequest\x1a!.granary.v1.RestoreBackupResponse\"\b\xda\xd4\x18\x04\b\x04\x10\x04(\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"

@@ -39,6 +39,10 @@ type ErasureCounts struct {
 	CachedChunks int64 `protobuf:"varint,7,opt,name=cached_chunks,json=cachedChunks,proto3" json:"cached_chunks,omitempty"`
 	// Role bindings, API keys and workspaces of a tenant.
 	AccessEntries int64 `protobuf:"varint,8,opt,name=access_entries,json=accessEntries,proto3" json:"access_entries,omitempty"`
+	// Feedback entries of an end user.
+	Feedback int64 `protobuf:"varint,9,opt,name=feedback,proto3" json:"feedback,omitempty"`
+	// Stored conversations of an end user.
+	Conversations int64 `protobuf:"varint,10,opt,name=conversations,proto3" json:"conversations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,13 +133,27 @@ func (x *ErasureCounts) GetAccessEntries() int64 {
 	return 0
 }
 
+func (x *ErasureCounts) GetFeedback() int64 {
+	if x != nil {
+		return x.Feedback
+	}
+	return 0
+}
+
+func (x *ErasureCounts) GetConversations() int64 {
+	if x != nil {
+		return x.Conversations
+	}
+	return 0
+}
+
 // An erasure receipt. It contains only ids and counts.
 type ErasureReceipt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: erasureReceipts/{id}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
-	// tenants/{tenant}.
+	// The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb},
+	// tenants/{tenant}, or endUsers/{hash}, where the hash is the SHA-256 of the user's id in hex.
 	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// The uid of the knowledge base.
 	Uid    string `protobuf:"bytes,3,opt,name=uid,proto3" json:"uid,omitempty"`
@@ -576,6 +594,303 @@ func (x *GetReceiptKeyResponse) GetPublicKey() string {
 	return ""
 }
 
+type ExportEndUserRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The user of scoped tokens and of as_user, or the subject of access tokens.
+	User          string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportEndUserRequest) Reset() {
+	*x = ExportEndUserRequest{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportEndUserRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportEndUserRequest) ProtoMessage() {}
+
+func (x *ExportEndUserRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportEndUserRequest.ProtoReflect.Descriptor instead.
+func (*ExportEndUserRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ExportEndUserRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+// An end user's feedback in one knowledge base.
+type EndUserFeedback struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{kb}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Oldest first.
+	Feedback      []*Feedback `protobuf:"bytes,2,rep,name=feedback,proto3" json:"feedback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndUserFeedback) Reset() {
+	*x = EndUserFeedback{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndUserFeedback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndUserFeedback) ProtoMessage() {}
+
+func (x *EndUserFeedback) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndUserFeedback.ProtoReflect.Descriptor instead.
+func (*EndUserFeedback) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *EndUserFeedback) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *EndUserFeedback) GetFeedback() []*Feedback {
+	if x != nil {
+		return x.Feedback
+	}
+	return nil
+}
+
+// The turns that were stored with one answer, oldest first.
+type StoredConversation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Turns         []*Turn                `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredConversation) Reset() {
+	*x = StoredConversation{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredConversation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredConversation) ProtoMessage() {}
+
+func (x *StoredConversation) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredConversation.ProtoReflect.Descriptor instead.
+func (*StoredConversation) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *StoredConversation) GetTurns() []*Turn {
+	if x != nil {
+		return x.Turns
+	}
+	return nil
+}
+
+type ExportEndUserResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Feedback []*EndUserFeedback     `protobuf:"bytes,1,rep,name=feedback,proto3" json:"feedback,omitempty"`
+	// The user's questions. Answers are omitted, because they quote documents that may since have
+	// been erased.
+	Conversations []*StoredConversation `protobuf:"bytes,2,rep,name=conversations,proto3" json:"conversations,omitempty"`
+	// The groups of the directory that contain the user, directly or through other groups.
+	Groups        []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportEndUserResponse) Reset() {
+	*x = ExportEndUserResponse{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportEndUserResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportEndUserResponse) ProtoMessage() {}
+
+func (x *ExportEndUserResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportEndUserResponse.ProtoReflect.Descriptor instead.
+func (*ExportEndUserResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ExportEndUserResponse) GetFeedback() []*EndUserFeedback {
+	if x != nil {
+		return x.Feedback
+	}
+	return nil
+}
+
+func (x *ExportEndUserResponse) GetConversations() []*StoredConversation {
+	if x != nil {
+		return x.Conversations
+	}
+	return nil
+}
+
+func (x *ExportEndUserResponse) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+type EraseEndUserRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The user of scoped tokens and of as_user, or the subject of access tokens.
+	User          string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseEndUserRequest) Reset() {
+	*x = EraseEndUserRequest{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseEndUserRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseEndUserRequest) ProtoMessage() {}
+
+func (x *EraseEndUserRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseEndUserRequest.ProtoReflect.Descriptor instead.
+func (*EraseEndUserRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *EraseEndUserRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+type EraseEndUserResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Receipt       *ErasureReceipt        `protobuf:"bytes,1,opt,name=receipt,proto3" json:"receipt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseEndUserResponse) Reset() {
+	*x = EraseEndUserResponse{}
+	mi := &file_granary_v1_erasure_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseEndUserResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseEndUserResponse) ProtoMessage() {}
+
+func (x *EraseEndUserResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_erasure_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseEndUserResponse.ProtoReflect.Descriptor instead.
+func (*EraseEndUserResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *EraseEndUserResponse) GetReceipt() *ErasureReceipt {
+	if x != nil {
+		return x.Receipt
+	}
+	return nil
+}
+
 type ListTenantErasuresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Maximum number of results per page. Default: 50.
@@ -590,7 +905,7 @@ type ListTenantErasuresRequest struct {
 
 func (x *ListTenantErasuresRequest) Reset() {
 	*x = ListTenantErasuresRequest{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[8]
+	mi := &file_granary_v1_erasure_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +917,7 @@ func (x *ListTenantErasuresRequest) String() string {
 func (*ListTenantErasuresRequest) ProtoMessage() {}
 
 func (x *ListTenantErasuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[8]
+	mi := &file_granary_v1_erasure_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +930,7 @@ func (x *ListTenantErasuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantErasuresRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantErasuresRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListTenantErasuresRequest) GetPageSize() int32 {
@@ -650,7 +965,7 @@ type ListTenantErasuresResponse struct {
 
 func (x *ListTenantErasuresResponse) Reset() {
 	*x = ListTenantErasuresResponse{}
-	mi := &file_granary_v1_erasure_proto_msgTypes[9]
+	mi := &file_granary_v1_erasure_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -662,7 +977,7 @@ func (x *ListTenantErasuresResponse) String() string {
 func (*ListTenantErasuresResponse) ProtoMessage() {}
 
 func (x *ListTenantErasuresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_erasure_proto_msgTypes[9]
+	mi := &file_granary_v1_erasure_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -675,7 +990,7 @@ func (x *ListTenantErasuresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantErasuresResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantErasuresResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_erasure_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTenantErasuresResponse) GetReceipts() []*ErasureReceipt {
@@ -697,7 +1012,7 @@ var File_granary_v1_erasure_proto protoreflect.FileDescriptor
 const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/erasure.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x82\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14granary/v1/ask.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xc4\x02\n" +
 	"\rErasureCounts\x12'\n" +
 	"\x0fknowledge_bases\x18\x01 \x01(\x03R\x0eknowledgeBases\x12\x1c\n" +
 	"\tdocuments\x18\x02 \x01(\x03R\tdocuments\x12\x16\n" +
@@ -706,7 +1021,10 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x05blobs\x18\x05 \x01(\x03R\x05blobs\x12\x16\n" +
 	"\x06events\x18\x06 \x01(\x03R\x06events\x12#\n" +
 	"\rcached_chunks\x18\a \x01(\x03R\fcachedChunks\x12%\n" +
-	"\x0eaccess_entries\x18\b \x01(\x03R\raccessEntries\"\xa9\x03\n" +
+	"\x0eaccess_entries\x18\b \x01(\x03R\raccessEntries\x12\x1a\n" +
+	"\bfeedback\x18\t \x01(\x03R\bfeedback\x12$\n" +
+	"\rconversations\x18\n" +
+	" \x01(\x03R\rconversations\"\xa9\x03\n" +
 	"\x0eErasureReceipt\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x10\n" +
@@ -739,7 +1057,22 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x15GetReceiptKeyResponse\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x1d\n" +
 	"\n" +
-	"public_key\x18\x02 \x01(\tR\tpublicKey\"\x8e\x01\n" +
+	"public_key\x18\x02 \x01(\tR\tpublicKey\"A\n" +
+	"\x14ExportEndUserRequest\x12)\n" +
+	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"j\n" +
+	"\x0fEndUserFeedback\x12%\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x120\n" +
+	"\bfeedback\x18\x02 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\"<\n" +
+	"\x12StoredConversation\x12&\n" +
+	"\x05turns\x18\x01 \x03(\v2\x10.granary.v1.TurnR\x05turns\"\xae\x01\n" +
+	"\x15ExportEndUserResponse\x127\n" +
+	"\bfeedback\x18\x01 \x03(\v2\x1b.granary.v1.EndUserFeedbackR\bfeedback\x12D\n" +
+	"\rconversations\x18\x02 \x03(\v2\x1e.granary.v1.StoredConversationR\rconversations\x12\x16\n" +
+	"\x06groups\x18\x03 \x03(\tR\x06groups\"@\n" +
+	"\x13EraseEndUserRequest\x12)\n" +
+	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"L\n" +
+	"\x14EraseEndUserResponse\x124\n" +
+	"\areceipt\x18\x01 \x01(\v2\x1a.granary.v1.ErasureReceiptR\areceipt\"\x8e\x01\n" +
 	"\x19ListTenantErasuresRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
@@ -748,11 +1081,13 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x06tenant\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\"|\n" +
 	"\x1aListTenantErasuresResponse\x126\n" +
 	"\breceipts\x18\x01 \x03(\v2\x1a.granary.v1.ErasureReceiptR\breceipts\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken2\xd7\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken2\x9a\x04\n" +
 	"\x0eErasureService\x12m\n" +
 	"\x11GetErasureReceipt\x12$.granary.v1.GetErasureReceiptRequest\x1a%.granary.v1.GetErasureReceiptResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x02\x90\x02\x01\x12s\n" +
 	"\x13ListErasureReceipts\x12&.granary.v1.ListErasureReceiptsRequest\x1a'.granary.v1.ListErasureReceiptsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x02\x90\x02\x01\x12a\n" +
-	"\rGetReceiptKey\x12 .granary.v1.GetReceiptKeyRequest\x1a!.granary.v1.GetReceiptKeyResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x012\x87\x01\n" +
+	"\rGetReceiptKey\x12 .granary.v1.GetReceiptKeyRequest\x1a!.granary.v1.GetReceiptKeyResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12a\n" +
+	"\rExportEndUser\x12 .granary.v1.ExportEndUserRequest\x1a!.granary.v1.ExportEndUserResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12^\n" +
+	"\fEraseEndUser\x12\x1f.granary.v1.EraseEndUserRequest\x1a .granary.v1.EraseEndUserResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x022\x87\x01\n" +
 	"\x13ErasureAdminService\x12p\n" +
 	"\x12ListTenantErasures\x12%.granary.v1.ListTenantErasuresRequest\x1a&.granary.v1.ListTenantErasuresResponse\"\v\xda\xd4\x18\x04\b\x04\x10\x04\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
@@ -768,7 +1103,7 @@ func file_granary_v1_erasure_proto_rawDescGZIP() []byte {
 	return file_granary_v1_erasure_proto_rawDescData
 }
 
-var file_granary_v1_erasure_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_granary_v1_erasure_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_granary_v1_erasure_proto_goTypes = []any{
 	(*ErasureCounts)(nil),               // 0: granary.v1.ErasureCounts
 	(*ErasureReceipt)(nil),              // 1: granary.v1.ErasureReceipt
@@ -778,30 +1113,47 @@ var file_granary_v1_erasure_proto_goTypes = []any{
 	(*ListErasureReceiptsResponse)(nil), // 5: granary.v1.ListErasureReceiptsResponse
 	(*GetReceiptKeyRequest)(nil),        // 6: granary.v1.GetReceiptKeyRequest
 	(*GetReceiptKeyResponse)(nil),       // 7: granary.v1.GetReceiptKeyResponse
-	(*ListTenantErasuresRequest)(nil),   // 8: granary.v1.ListTenantErasuresRequest
-	(*ListTenantErasuresResponse)(nil),  // 9: granary.v1.ListTenantErasuresResponse
-	(*timestamppb.Timestamp)(nil),       // 10: google.protobuf.Timestamp
+	(*ExportEndUserRequest)(nil),        // 8: granary.v1.ExportEndUserRequest
+	(*EndUserFeedback)(nil),             // 9: granary.v1.EndUserFeedback
+	(*StoredConversation)(nil),          // 10: granary.v1.StoredConversation
+	(*ExportEndUserResponse)(nil),       // 11: granary.v1.ExportEndUserResponse
+	(*EraseEndUserRequest)(nil),         // 12: granary.v1.EraseEndUserRequest
+	(*EraseEndUserResponse)(nil),        // 13: granary.v1.EraseEndUserResponse
+	(*ListTenantErasuresRequest)(nil),   // 14: granary.v1.ListTenantErasuresRequest
+	(*ListTenantErasuresResponse)(nil),  // 15: granary.v1.ListTenantErasuresResponse
+	(*timestamppb.Timestamp)(nil),       // 16: google.protobuf.Timestamp
+	(*Feedback)(nil),                    // 17: granary.v1.Feedback
+	(*Turn)(nil),                        // 18: granary.v1.Turn
 }
 var file_granary_v1_erasure_proto_depIdxs = []int32{
-	10, // 0: granary.v1.ErasureReceipt.request_time:type_name -> google.protobuf.Timestamp
-	10, // 1: granary.v1.ErasureReceipt.complete_time:type_name -> google.protobuf.Timestamp
+	16, // 0: granary.v1.ErasureReceipt.request_time:type_name -> google.protobuf.Timestamp
+	16, // 1: granary.v1.ErasureReceipt.complete_time:type_name -> google.protobuf.Timestamp
 	0,  // 2: granary.v1.ErasureReceipt.counts:type_name -> granary.v1.ErasureCounts
 	1,  // 3: granary.v1.GetErasureReceiptResponse.receipt:type_name -> granary.v1.ErasureReceipt
 	1,  // 4: granary.v1.ListErasureReceiptsResponse.receipts:type_name -> granary.v1.ErasureReceipt
-	1,  // 5: granary.v1.ListTenantErasuresResponse.receipts:type_name -> granary.v1.ErasureReceipt
-	2,  // 6: granary.v1.ErasureService.GetErasureReceipt:input_type -> granary.v1.GetErasureReceiptRequest
-	4,  // 7: granary.v1.ErasureService.ListErasureReceipts:input_type -> granary.v1.ListErasureReceiptsRequest
-	6,  // 8: granary.v1.ErasureService.GetReceiptKey:input_type -> granary.v1.GetReceiptKeyRequest
-	8,  // 9: granary.v1.ErasureAdminService.ListTenantErasures:input_type -> granary.v1.ListTenantErasuresRequest
-	3,  // 10: granary.v1.ErasureService.GetErasureReceipt:output_type -> granary.v1.GetErasureReceiptResponse
-	5,  // 11: granary.v1.ErasureService.ListErasureReceipts:output_type -> granary.v1.ListErasureReceiptsResponse
-	7,  // 12: granary.v1.ErasureService.GetReceiptKey:output_type -> granary.v1.GetReceiptKeyResponse
-	9,  // 13: granary.v1.ErasureAdminService.ListTenantErasures:output_type -> granary.v1.ListTenantErasuresResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	17, // 5: granary.v1.EndUserFeedback.feedback:type_name -> granary.v1.Feedback
+	18, // 6: granary.v1.StoredConversation.turns:type_name -> granary.v1.Turn
+	9,  // 7: granary.v1.ExportEndUserResponse.feedback:type_name -> granary.v1.EndUserFeedback
+	10, // 8: granary.v1.ExportEndUserResponse.conversations:type_name -> granary.v1.StoredConversation
+	1,  // 9: granary.v1.EraseEndUserResponse.receipt:type_name -> granary.v1.ErasureReceipt
+	1,  // 10: granary.v1.ListTenantErasuresResponse.receipts:type_name -> granary.v1.ErasureReceipt
+	2,  // 11: granary.v1.ErasureService.GetErasureReceipt:input_type -> granary.v1.GetErasureReceiptRequest
+	4,  // 12: granary.v1.ErasureService.ListErasureReceipts:input_type -> granary.v1.ListErasureReceiptsRequest
+	6,  // 13: granary.v1.ErasureService.GetReceiptKey:input_type -> granary.v1.GetReceiptKeyRequest
+	8,  // 14: granary.v1.ErasureService.ExportEndUser:input_type -> granary.v1.ExportEndUserRequest
+	12, // 15: granary.v1.ErasureService.EraseEndUser:input_type -> granary.v1.EraseEndUserRequest
+	14, // 16: granary.v1.ErasureAdminService.ListTenantErasures:input_type -> granary.v1.ListTenantErasuresRequest
+	3,  // 17: granary.v1.ErasureService.GetErasureReceipt:output_type -> granary.v1.GetErasureReceiptResponse
+	5,  // 18: granary.v1.ErasureService.ListErasureReceipts:output_type -> granary.v1.ListErasureReceiptsResponse
+	7,  // 19: granary.v1.ErasureService.GetReceiptKey:output_type -> granary.v1.GetReceiptKeyResponse
+	11, // 20: granary.v1.ErasureService.ExportEndUser:output_type -> granary.v1.ExportEndUserResponse
+	13, // 21: granary.v1.ErasureService.EraseEndUser:output_type -> granary.v1.EraseEndUserResponse
+	15, // 22: granary.v1.ErasureAdminService.ListTenantErasures:output_type -> granary.v1.ListTenantErasuresResponse
+	17, // [17:23] is the sub-list for method output_type
+	11, // [11:17] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_erasure_proto_init() }
@@ -809,14 +1161,16 @@ func file_granary_v1_erasure_proto_init() {
 	if File_granary_v1_erasure_proto != nil {
 		return
 	}
+	file_granary_v1_ask_proto_init()
 	file_granary_v1_permission_proto_init()
+	file_granary_v1_search_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_erasure_proto_rawDesc), len(file_granary_v1_erasure_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

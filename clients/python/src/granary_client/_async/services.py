@@ -1127,8 +1127,9 @@ class BackupService:
     async def restore_backup(self, requests: AsyncIterable[v1.RestoreBackupRequest], *, timeout: float | None = None) -> v1.RestoreBackupResponse:
         """Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
         The first message carries the spec and all others carry the backup. Nothing changes until the
-        whole backup is received and verified. Existing data is never overwritten. Errors:
-        INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+        whole backup is received and verified. Existing data is never overwritten. What this server
+        has erased or revoked since the backup stays so. Errors: INVALID_ARGUMENT (BACKUP_INVALID),
+        FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
         NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
         KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
         """
@@ -1227,6 +1228,18 @@ class ErasureService:
     async def get_receipt_key(self, request: v1.GetReceiptKeyRequest | None = None, *, timeout: float | None = None) -> v1.GetReceiptKeyResponse:
         """Returns the public key that verifies erasure receipts."""
         return await self._connection.call("granary.v1.ErasureService/GetReceiptKey", request or v1.GetReceiptKeyRequest(), v1.GetReceiptKeyResponse, timeout)
+
+    async def export_end_user(self, request: v1.ExportEndUserRequest, *, timeout: float | None = None) -> v1.ExportEndUserResponse:
+        """Returns the data that the tenant holds about one end user, for a subject access request."""
+        return await self._connection.call("granary.v1.ErasureService/ExportEndUser", request, v1.ExportEndUserResponse, timeout)
+
+    async def erase_end_user(self, request: v1.EraseEndUserRequest, *, timeout: float | None = None) -> v1.EraseEndUserResponse:
+        """Permanently deletes one end user's feedback in all knowledge bases, and their stored
+        conversations. Groups, roles, access rules and the audit log are not changed. If the call fails,
+        repeat it: the receipt counts what that call erased. Errors: FAILED_PRECONDITION
+        (UPGRADE_UNFINISHED).
+        """
+        return await self._connection.call("granary.v1.ErasureService/EraseEndUser", request, v1.EraseEndUserResponse, timeout)
 
 
 class ErasureAdminService:

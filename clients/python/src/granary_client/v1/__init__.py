@@ -29,7 +29,7 @@ from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsReq
 from .backup import StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
 from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
-from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
+from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ExportEndUserRequest, EndUserFeedback, StoredConversation, ExportEndUserResponse, EraseEndUserRequest, EraseEndUserResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
 
 __all__ = [
     "AccessGrant",
@@ -493,6 +493,12 @@ __all__ = [
     "ListErasureReceiptsResponse",
     "GetReceiptKeyRequest",
     "GetReceiptKeyResponse",
+    "ExportEndUserRequest",
+    "EndUserFeedback",
+    "StoredConversation",
+    "ExportEndUserResponse",
+    "EraseEndUserRequest",
+    "EraseEndUserResponse",
     "ListTenantErasuresRequest",
     "ListTenantErasuresResponse",
 ]

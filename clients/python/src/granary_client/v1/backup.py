@@ -31,6 +31,9 @@ class RestoreBackupSpec(Message):
     # stored. Default: the server's master keys. It is required if tenant differs from source_tenant.
     # The CLI sends a one-time key, never your own.
     master_key: str = ""
+    # Items to restore although they were erased or revoked after the backup, named as in
+    # RestoreBackupResponse.withheld. "*" restores all of them.
+    bring_back: list[str] = []
 
 
 class RestoreBackupRequest(Message):
@@ -61,3 +64,8 @@ class RestoreBackupResponse(Message):
     knowledge_bases: list[RestoredKnowledgeBase] = []
     # What is left to do, such as resuming webhooks or recreating API keys.
     warnings: list[str] = []
+    # What the backup has and the restore left out, because it was erased or revoked since. Each is
+    # knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
+    # files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
+    # the backup.
+    withheld: list[str] = []

@@ -5,6 +5,8 @@ from __future__ import annotations
 import datetime
 
 from .._message import Message
+from .ask import Turn
+from .search import Feedback
 
 
 class ErasureCounts(Message):
@@ -23,6 +25,10 @@ class ErasureCounts(Message):
     cached_chunks: int = 0
     # Role bindings, API keys and workspaces of a tenant.
     access_entries: int = 0
+    # Feedback entries of an end user.
+    feedback: int = 0
+    # Stored conversations of an end user.
+    conversations: int = 0
 
 
 class ErasureReceipt(Message):
@@ -30,8 +36,8 @@ class ErasureReceipt(Message):
 
     # Format: erasureReceipts/{id}.
     name: str = ""
-    # The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
-    # tenants/{tenant}.
+    # The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb},
+    # tenants/{tenant}, or endUsers/{hash}, where the hash is the SHA-256 of the user's id in hex.
     target: str = ""
     # The uid of the knowledge base.
     uid: str = ""
@@ -97,6 +103,52 @@ class GetReceiptKeyResponse(Message):
     key_id: str = ""
     # The Ed25519 public key in PEM (PKIX) format.
     public_key: str = ""
+
+
+class ExportEndUserRequest(Message):
+    """The request of the method with this name."""
+
+    # The user of scoped tokens and of as_user, or the subject of access tokens.
+    user: str = ""
+
+
+class EndUserFeedback(Message):
+    """An end user's feedback in one knowledge base."""
+
+    # Format: knowledgeBases/{kb}.
+    knowledge_base: str = ""
+    # Oldest first.
+    feedback: list[Feedback] = []
+
+
+class StoredConversation(Message):
+    """The turns that were stored with one answer, oldest first."""
+
+    turns: list[Turn] = []
+
+
+class ExportEndUserResponse(Message):
+    """The response of the method with this name."""
+
+    feedback: list[EndUserFeedback] = []
+    # The user's questions. Answers are omitted, because they quote documents that may since have
+    # been erased.
+    conversations: list[StoredConversation] = []
+    # The groups of the directory that contain the user, directly or through other groups.
+    groups: list[str] = []
+
+
+class EraseEndUserRequest(Message):
+    """The request of the method with this name."""
+
+    # The user of scoped tokens and of as_user, or the subject of access tokens.
+    user: str = ""
+
+
+class EraseEndUserResponse(Message):
+    """The response of the method with this name."""
+
+    receipt: ErasureReceipt | None = None
 
 
 class ListTenantErasuresRequest(Message):

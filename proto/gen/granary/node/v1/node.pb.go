@@ -2252,6 +2252,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ReadExport
 	//	*KnowledgeBaseCall_BeginImport
 	//	*KnowledgeBaseCall_ReserveForRestore
+	//	*KnowledgeBaseCall_FindFeedback
+	//	*KnowledgeBaseCall_EraseFeedback
 	//	*KnowledgeBaseCall_EndImport
 	//	*KnowledgeBaseCall_Erased
 	//	*KnowledgeBaseCall_UpdateDocument
@@ -2635,6 +2637,24 @@ func (x *KnowledgeBaseCall) GetReserveForRestore() *ReserveForRestore {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_ReserveForRestore); ok {
 			return x.ReserveForRestore
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetFindFeedback() *FindFeedback {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_FindFeedback); ok {
+			return x.FindFeedback
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetEraseFeedback() *EraseFeedback {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_EraseFeedback); ok {
+			return x.EraseFeedback
 		}
 	}
 	return nil
@@ -3273,6 +3293,14 @@ type KnowledgeBaseCall_ReserveForRestore struct {
 	ReserveForRestore *ReserveForRestore `protobuf:"bytes,200,opt,name=reserve_for_restore,json=reserveForRestore,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_FindFeedback struct {
+	FindFeedback *FindFeedback `protobuf:"bytes,310,opt,name=find_feedback,json=findFeedback,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_EraseFeedback struct {
+	EraseFeedback *EraseFeedback `protobuf:"bytes,311,opt,name=erase_feedback,json=eraseFeedback,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_EndImport struct {
 	EndImport *EndImport `protobuf:"bytes,26,opt,name=end_import,json=endImport,proto3,oneof"`
 }
@@ -3558,6 +3586,10 @@ func (*KnowledgeBaseCall_ReadExport) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_BeginImport) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ReserveForRestore) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_FindFeedback) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_EraseFeedback) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_EndImport) isKnowledgeBaseCall_Operation() {}
 
@@ -4159,6 +4191,7 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_TestRuns
 	//	*KnowledgeBaseReply_ExportPage
 	//	*KnowledgeBaseReply_RestoreReservation
+	//	*KnowledgeBaseReply_FoundFeedback
 	//	*KnowledgeBaseReply_StorageHeld
 	//	*KnowledgeBaseReply_Use
 	//	*KnowledgeBaseReply_Draft
@@ -4603,6 +4636,15 @@ func (x *KnowledgeBaseReply) GetRestoreReservation() *RestoreReservation {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetFoundFeedback() *FoundFeedback {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_FoundFeedback); ok {
+			return x.FoundFeedback
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetStorageHeld() *StorageHeld {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_StorageHeld); ok {
@@ -4882,6 +4924,10 @@ type KnowledgeBaseReply_RestoreReservation struct {
 	RestoreReservation *RestoreReservation `protobuf:"bytes,200,opt,name=restore_reservation,json=restoreReservation,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_FoundFeedback struct {
+	FoundFeedback *FoundFeedback `protobuf:"bytes,310,opt,name=found_feedback,json=foundFeedback,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_StorageHeld struct {
 	StorageHeld *StorageHeld `protobuf:"bytes,21,opt,name=storage_held,json=storageHeld,proto3,oneof"`
 }
@@ -5009,6 +5055,8 @@ func (*KnowledgeBaseReply_TestRuns) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_ExportPage) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_RestoreReservation) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_FoundFeedback) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_StorageHeld) isKnowledgeBaseReply_Result() {}
 
@@ -6361,6 +6409,7 @@ type TenantCall struct {
 	//	*TenantCall_CheckStorage
 	//	*TenantCall_ImportSettings
 	//	*TenantCall_RestoreTenant
+	//	*TenantCall_IssueUserReceipt
 	//	*TenantCall_HoldDraft
 	//	*TenantCall_AddFile
 	//	*TenantCall_DeleteFile
@@ -6792,6 +6841,15 @@ func (x *TenantCall) GetRestoreTenant() *RestoreTenant {
 	return nil
 }
 
+func (x *TenantCall) GetIssueUserReceipt() *IssueUserReceipt {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_IssueUserReceipt); ok {
+			return x.IssueUserReceipt
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetHoldDraft() *HoldDraft {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_HoldDraft); ok {
@@ -7079,6 +7137,10 @@ type TenantCall_RestoreTenant struct {
 	RestoreTenant *RestoreTenant `protobuf:"bytes,200,opt,name=restore_tenant,json=restoreTenant,proto3,oneof"`
 }
 
+type TenantCall_IssueUserReceipt struct {
+	IssueUserReceipt *IssueUserReceipt `protobuf:"bytes,310,opt,name=issue_user_receipt,json=issueUserReceipt,proto3,oneof"`
+}
+
 type TenantCall_HoldDraft struct {
 	HoldDraft *HoldDraft `protobuf:"bytes,71,opt,name=hold_draft,json=holdDraft,proto3,oneof"`
 }
@@ -7212,6 +7274,8 @@ func (*TenantCall_CheckStorage) isTenantCall_Operation() {}
 func (*TenantCall_ImportSettings) isTenantCall_Operation() {}
 
 func (*TenantCall_RestoreTenant) isTenantCall_Operation() {}
+
+func (*TenantCall_IssueUserReceipt) isTenantCall_Operation() {}
 
 func (*TenantCall_HoldDraft) isTenantCall_Operation() {}
 
@@ -7745,6 +7809,270 @@ func (x *ReserveForRestore) GetEnd() bool {
 	return false
 }
 
+// FindFeedback finds all feedback of one end user, also what is too old to be listed.
+type FindFeedback struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindFeedback) Reset() {
+	*x = FindFeedback{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindFeedback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindFeedback) ProtoMessage() {}
+
+func (x *FindFeedback) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
+func (*FindFeedback) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *FindFeedback) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+type FoundFeedback struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Feedback []*v1.Feedback         `protobuf:"bytes,1,rep,name=feedback,proto3" json:"feedback,omitempty"`
+	// The event of each entry of feedback.
+	Events        []*FeedbackEvent `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundFeedback) Reset() {
+	*x = FoundFeedback{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundFeedback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundFeedback) ProtoMessage() {}
+
+func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
+func (*FoundFeedback) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
+	if x != nil {
+		return x.Feedback
+	}
+	return nil
+}
+
+func (x *FoundFeedback) GetEvents() []*FeedbackEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+type FeedbackEvent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	DataSha256    []byte                 `protobuf:"bytes,2,opt,name=data_sha256,json=dataSha256,proto3" json:"data_sha256,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeedbackEvent) Reset() {
+	*x = FeedbackEvent{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeedbackEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeedbackEvent) ProtoMessage() {}
+
+func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
+func (*FeedbackEvent) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *FeedbackEvent) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *FeedbackEvent) GetDataSha256() []byte {
+	if x != nil {
+		return x.DataSha256
+	}
+	return nil
+}
+
+// EraseFeedback removes the data of events that FindFeedback returned from the journal.
+type EraseFeedback struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Events        []*FeedbackEvent       `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseFeedback) Reset() {
+	*x = EraseFeedback{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseFeedback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseFeedback) ProtoMessage() {}
+
+func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
+func (*EraseFeedback) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+// IssueUserReceipt stores the receipt of an end user's erasure.
+type IssueUserReceipt struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	RequestTime   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=request_time,json=requestTime,proto3" json:"request_time,omitempty"`
+	Feedback      int64                  `protobuf:"varint,3,opt,name=feedback,proto3" json:"feedback,omitempty"`
+	Conversations int64                  `protobuf:"varint,4,opt,name=conversations,proto3" json:"conversations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IssueUserReceipt) Reset() {
+	*x = IssueUserReceipt{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IssueUserReceipt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IssueUserReceipt) ProtoMessage() {}
+
+func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
+func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *IssueUserReceipt) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *IssueUserReceipt) GetRequestTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RequestTime
+	}
+	return nil
+}
+
+func (x *IssueUserReceipt) GetFeedback() int64 {
+	if x != nil {
+		return x.Feedback
+	}
+	return 0
+}
+
+func (x *IssueUserReceipt) GetConversations() int64 {
+	if x != nil {
+		return x.Conversations
+	}
+	return 0
+}
+
 // RestoreReservation is the fence of a reserved knowledge base.
 type RestoreReservation struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -7759,7 +8087,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7771,7 +8099,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7784,7 +8112,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -7828,7 +8156,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7840,7 +8168,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7853,7 +8181,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -7888,7 +8216,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7900,7 +8228,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7913,7 +8241,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -7966,7 +8294,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7978,7 +8306,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7991,7 +8319,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -8059,6 +8387,7 @@ type TenantReply struct {
 	//	*TenantReply_Webhooks
 	//	*TenantReply_WebhookDelivery
 	//	*TenantReply_WebhookDeliveries
+	//	*TenantReply_Receipt
 	Result        isTenantReply_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8066,7 +8395,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8078,7 +8407,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8091,7 +8420,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -8335,6 +8664,15 @@ func (x *TenantReply) GetWebhookDeliveries() *v1.ListWebhookDeliveriesResponse {
 	return nil
 }
 
+func (x *TenantReply) GetReceipt() []byte {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Receipt); ok {
+			return x.Receipt
+		}
+	}
+	return nil
+}
+
 type isTenantReply_Result interface {
 	isTenantReply_Result()
 }
@@ -8445,6 +8783,11 @@ type TenantReply_WebhookDeliveries struct {
 	WebhookDeliveries *v1.ListWebhookDeliveriesResponse `protobuf:"bytes,93,opt,name=webhook_deliveries,json=webhookDeliveries,proto3,oneof"`
 }
 
+type TenantReply_Receipt struct {
+	// A signed erasure receipt.
+	Receipt []byte `protobuf:"bytes,310,opt,name=receipt,proto3,oneof"`
+}
+
 func (*TenantReply_Error) isTenantReply_Result() {}
 
 func (*TenantReply_Tenant) isTenantReply_Result() {}
@@ -8497,6 +8840,8 @@ func (*TenantReply_WebhookDelivery) isTenantReply_Result() {}
 
 func (*TenantReply_WebhookDeliveries) isTenantReply_Result() {}
 
+func (*TenantReply_Receipt) isTenantReply_Result() {}
+
 // A query as embedded by one model.
 type QueryEmbedding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8509,7 +8854,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8521,7 +8866,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8534,7 +8879,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -8572,7 +8917,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8584,7 +8929,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8597,7 +8942,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -8662,7 +9007,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +9019,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +9032,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -8729,7 +9074,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8741,7 +9086,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8754,7 +9099,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -8814,7 +9159,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8826,7 +9171,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8839,7 +9184,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -8919,7 +9264,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8931,7 +9276,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8944,7 +9289,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -9003,7 +9348,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9015,7 +9360,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9028,7 +9373,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -9223,7 +9568,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xb82\n" +
+	"\x04Done\"\xc93\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -9264,7 +9609,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vread_export\x18\x17 \x01(\v2\x1b.granary.node.v1.ReadExportH\x00R\n" +
 	"readExport\x12A\n" +
 	"\fbegin_import\x18\x19 \x01(\v2\x1c.granary.node.v1.BeginImportH\x00R\vbeginImport\x12U\n" +
-	"\x13reserve_for_restore\x18\xc8\x01 \x01(\v2\".granary.node.v1.ReserveForRestoreH\x00R\x11reserveForRestore\x12;\n" +
+	"\x13reserve_for_restore\x18\xc8\x01 \x01(\v2\".granary.node.v1.ReserveForRestoreH\x00R\x11reserveForRestore\x12E\n" +
+	"\rfind_feedback\x18\xb6\x02 \x01(\v2\x1d.granary.node.v1.FindFeedbackH\x00R\ffindFeedback\x12H\n" +
+	"\x0eerase_feedback\x18\xb7\x02 \x01(\v2\x1e.granary.node.v1.EraseFeedbackH\x00R\reraseFeedback\x12;\n" +
 	"\n" +
 	"end_import\x18\x1a \x01(\v2\x1a.granary.node.v1.EndImportH\x00R\tendImport\x126\n" +
 	"\x06erased\x18\x1c \x01(\v2\x1c.granary.node.v1.CheckErasedH\x00R\x06erased\x12L\n" +
@@ -9362,7 +9709,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xc7\x1c\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\x91\x1d\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -9415,7 +9762,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\ttest_runs\x18| \x01(\v2 .granary.v1.ListTestRunsResponseH\x00R\btestRuns\x12>\n" +
 	"\vexport_page\x18\x17 \x01(\v2\x1b.granary.node.v1.ExportPageH\x00R\n" +
 	"exportPage\x12W\n" +
-	"\x13restore_reservation\x18\xc8\x01 \x01(\v2#.granary.node.v1.RestoreReservationH\x00R\x12restoreReservation\x12A\n" +
+	"\x13restore_reservation\x18\xc8\x01 \x01(\v2#.granary.node.v1.RestoreReservationH\x00R\x12restoreReservation\x12H\n" +
+	"\x0efound_feedback\x18\xb6\x02 \x01(\v2\x1e.granary.node.v1.FoundFeedbackH\x00R\rfoundFeedback\x12A\n" +
 	"\fstorage_held\x18\x15 \x01(\v2\x1c.granary.node.v1.StorageHeldH\x00R\vstorageHeld\x12(\n" +
 	"\x03use\x18\x16 \x01(\v2\x14.granary.node.v1.UseH\x00R\x03use\x12)\n" +
 	"\x05draft\x18G \x01(\v2\x11.granary.v1.DraftH\x00R\x05draft\x128\n" +
@@ -9533,7 +9881,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xbb\x1e\n" +
+	"retryAfter\"\x8f\x1f\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -9586,7 +9934,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rrecount_usage\x18% \x01(\v2\x1f.granary.v1.RecountUsageRequestH\x00R\frecountUsage\x12D\n" +
 	"\rcheck_storage\x18& \x01(\v2\x1d.granary.node.v1.CheckStorageH\x00R\fcheckStorage\x12J\n" +
 	"\x0fimport_settings\x18' \x01(\v2\x1f.granary.node.v1.ImportSettingsH\x00R\x0eimportSettings\x12H\n" +
-	"\x0erestore_tenant\x18\xc8\x01 \x01(\v2\x1e.granary.node.v1.RestoreTenantH\x00R\rrestoreTenant\x12;\n" +
+	"\x0erestore_tenant\x18\xc8\x01 \x01(\v2\x1e.granary.node.v1.RestoreTenantH\x00R\rrestoreTenant\x12R\n" +
+	"\x12issue_user_receipt\x18\xb6\x02 \x01(\v2!.granary.node.v1.IssueUserReceiptH\x00R\x10issueUserReceipt\x12;\n" +
 	"\n" +
 	"hold_draft\x18G \x01(\v2\x1a.granary.node.v1.HoldDraftH\x00R\tholdDraft\x125\n" +
 	"\badd_file\x18P \x01(\v2\x18.granary.node.v1.AddFileH\x00R\aaddFile\x12@\n" +
@@ -9639,7 +9988,23 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\"5\n" +
 	"\x11ReserveForRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"\x87\x01\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\"\n" +
+	"\fFindFeedback\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\"y\n" +
+	"\rFoundFeedback\x120\n" +
+	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x126\n" +
+	"\x06events\x18\x02 \x03(\v2\x1e.granary.node.v1.FeedbackEventR\x06events\"L\n" +
+	"\rFeedbackEvent\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1f\n" +
+	"\vdata_sha256\x18\x02 \x01(\fR\n" +
+	"dataSha256\"G\n" +
+	"\rEraseFeedback\x126\n" +
+	"\x06events\x18\x01 \x03(\v2\x1e.granary.node.v1.FeedbackEventR\x06events\"\xa7\x01\n" +
+	"\x10IssueUserReceipt\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12=\n" +
+	"\frequest_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vrequestTime\x12\x1a\n" +
+	"\bfeedback\x18\x03 \x01(\x03R\bfeedback\x12$\n" +
+	"\rconversations\x18\x04 \x01(\x03R\rconversations\"\x87\x01\n" +
 	"\x12RestoreReservation\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x03R\x05epoch\x12\x1e\n" +
 	"\n" +
@@ -9662,7 +10027,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\x8b\f\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xa8\f\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -9694,7 +10059,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\awebhook\x18Z \x01(\v2\x1e.granary.node.v1.WebhookRecordH\x00R\awebhook\x12>\n" +
 	"\bwebhooks\x18[ \x01(\v2 .granary.v1.ListWebhooksResponseH\x00R\bwebhooks\x12H\n" +
 	"\x10webhook_delivery\x18\\ \x01(\v2\x1b.granary.v1.WebhookDeliveryH\x00R\x0fwebhookDelivery\x12Z\n" +
-	"\x12webhook_deliveries\x18] \x01(\v2).granary.v1.ListWebhookDeliveriesResponseH\x00R\x11webhookDeliveriesB\b\n" +
+	"\x12webhook_deliveries\x18] \x01(\v2).granary.v1.ListWebhookDeliveriesResponseH\x00R\x11webhookDeliveries\x12\x1b\n" +
+	"\areceipt\x18\xb6\x02 \x01(\fH\x00R\areceiptB\b\n" +
 	"\x06result\"@\n" +
 	"\x0eQueryEmbedding\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -9777,7 +10143,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -9846,258 +10212,263 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*HeldDrafts)(nil),                          // 64: granary.node.v1.HeldDrafts
 	(*CheckStorage)(nil),                        // 65: granary.node.v1.CheckStorage
 	(*ReserveForRestore)(nil),                   // 66: granary.node.v1.ReserveForRestore
-	(*RestoreReservation)(nil),                  // 67: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 68: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 69: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 70: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 71: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 72: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 73: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 74: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 75: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 76: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 77: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 78: granary.node.v1.SearchPageToken
-	nil,                                         // 79: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 80: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 81: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 82: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 83: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 84: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 85: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 86: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 87: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 88: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 89: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 90: granary.v1.Document
-	(*v1.Event)(nil),                            // 91: granary.v1.Event
-	(*v1.Progress)(nil),                         // 92: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 93: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 94: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 95: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 96: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 97: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 98: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 99: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 100: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 101: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 102: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 103: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 104: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 105: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 106: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 107: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 108: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 109: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 110: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 111: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 112: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 113: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 114: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 115: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 116: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 117: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 118: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 119: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 120: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 121: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 122: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 123: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 124: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 125: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 126: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 127: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 128: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 129: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 130: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 131: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 132: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 133: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 134: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 135: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 136: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 137: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 138: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 139: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 140: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 141: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 142: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 143: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 144: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 145: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 146: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 147: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 148: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 149: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 150: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 151: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 152: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 153: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 154: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 155: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 156: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 157: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 158: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 159: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 160: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 161: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 162: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 163: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 164: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 165: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 166: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 167: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 168: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 169: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 170: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 171: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 172: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 173: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 174: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 175: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 176: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 177: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 178: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 179: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 180: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 181: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 182: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 183: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 184: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 185: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 186: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 187: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 188: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 189: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 190: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 191: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 192: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 193: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 194: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 195: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 196: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 197: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 198: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 199: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 200: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 201: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 202: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 203: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 204: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 205: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 206: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 207: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 208: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 209: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 210: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 211: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 212: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 213: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 214: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 215: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 216: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 217: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 218: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 219: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 220: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 221: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 222: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 223: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 224: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 225: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 226: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 227: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 228: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 229: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 230: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 231: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 232: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 233: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 234: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 235: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 236: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 237: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 238: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 239: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 240: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 241: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 242: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 243: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 244: granary.v1.File
-	(*v1.Tenant)(nil),                           // 245: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 246: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 247: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 248: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 249: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 250: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 251: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 252: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 253: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 254: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 255: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 256: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 257: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 258: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 259: granary.v1.ListWebhookDeliveriesResponse
+	(*FindFeedback)(nil),                        // 67: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 68: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 69: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 70: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 71: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 72: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 73: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 74: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 75: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 76: granary.node.v1.TenantReply
+	(*QueryEmbedding)(nil),                      // 77: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 78: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 79: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 80: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 81: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 82: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 83: granary.node.v1.SearchPageToken
+	nil,                                         // 84: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 85: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 86: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 87: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 88: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 89: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 90: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 91: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 92: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 93: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 94: granary.v1.DocumentSpec
+	(*v1.Document)(nil),                         // 95: granary.v1.Document
+	(*v1.Event)(nil),                            // 96: granary.v1.Event
+	(*v1.Progress)(nil),                         // 97: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 98: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 99: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 100: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 101: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 102: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 103: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 104: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 105: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 106: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 107: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 108: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 109: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 110: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 111: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 112: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 113: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 114: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 115: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 116: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 117: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 118: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 119: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 120: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 121: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 122: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 123: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 124: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 125: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 126: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 127: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 128: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 129: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 130: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 131: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 132: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 133: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 134: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 135: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 136: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 137: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 138: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 139: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 140: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 141: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 142: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 143: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 144: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 145: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 146: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 147: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 148: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 149: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 150: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 151: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 152: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 153: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 154: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 155: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 156: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 157: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 158: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 159: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 160: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 161: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 162: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 163: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 164: granary.v1.DeleteDraftRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 165: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 166: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 167: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 168: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 169: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 170: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 171: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 172: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 173: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 174: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 175: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 176: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 177: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 178: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 179: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 180: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 181: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 182: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 183: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 184: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 185: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 186: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 187: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 188: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 189: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 190: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 191: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 192: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 193: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 194: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 195: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 196: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 197: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 198: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 199: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 200: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 201: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 202: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 203: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 204: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 205: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 206: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 207: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 208: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 209: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 210: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 211: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 212: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 213: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 214: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 215: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 216: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 217: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 218: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 219: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 220: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 221: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 222: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 223: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 224: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 225: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 226: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 227: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 228: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 229: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 230: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 231: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 232: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 233: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 234: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 235: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 236: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 237: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 238: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 239: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 240: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 241: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 242: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 243: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 244: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 245: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 246: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 247: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 248: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 249: granary.v1.File
+	(*v1.Tenant)(nil),                           // 250: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 251: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 252: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 253: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 254: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 255: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 256: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 257: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 258: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 259: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 260: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 261: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 262: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 263: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 264: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	86,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	91,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	87,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	88,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	79,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	92,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	93,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	84,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	86,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	89,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	91,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	94,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	12,  // 13: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	90,  // 14: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	89,  // 15: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	95,  // 14: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	94,  // 15: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 16: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	86,  // 17: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	88,  // 18: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	91,  // 19: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	92,  // 20: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	80,  // 21: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	93,  // 22: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	91,  // 17: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	93,  // 18: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	96,  // 19: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	97,  // 20: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	85,  // 21: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	98,  // 22: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	25,  // 23: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	89,  // 24: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	94,  // 24: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 25: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	90,  // 26: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	94,  // 27: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	95,  // 28: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	96,  // 29: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	97,  // 30: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	98,  // 31: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	95,  // 26: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	99,  // 27: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	100, // 28: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	101, // 29: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	102, // 30: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	103, // 31: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 32: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	72,  // 33: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	73,  // 34: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	94,  // 35: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	99,  // 36: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	100, // 37: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	101, // 38: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	77,  // 33: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	78,  // 34: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	99,  // 35: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	104, // 36: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	105, // 37: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	106, // 38: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	12,  // 39: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	102, // 40: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	103, // 41: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	104, // 42: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	105, // 43: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	106, // 44: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	107, // 45: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	108, // 46: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	109, // 47: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	110, // 48: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	111, // 49: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	112, // 50: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	107, // 40: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	108, // 41: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	109, // 42: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	110, // 43: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	111, // 44: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	112, // 45: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	113, // 46: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	114, // 47: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	115, // 48: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	116, // 49: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	117, // 50: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	33,  // 51: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	113, // 52: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	114, // 53: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	115, // 54: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	116, // 55: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	117, // 56: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	118, // 52: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	119, // 53: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	120, // 54: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	121, // 55: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	122, // 56: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	7,   // 57: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	19,  // 58: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	22,  // 59: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
@@ -10105,245 +10476,253 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	23,  // 61: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	26,  // 62: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
 	66,  // 63: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	27,  // 64: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	21,  // 65: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	118, // 66: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	119, // 67: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	120, // 68: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	121, // 69: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	122, // 70: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	123, // 71: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	124, // 72: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	125, // 73: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	126, // 74: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	127, // 75: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	128, // 76: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	15,  // 77: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	129, // 78: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	130, // 79: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	131, // 80: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	132, // 81: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	133, // 82: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	134, // 83: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	135, // 84: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	136, // 85: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	137, // 86: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	16,  // 87: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	138, // 88: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	139, // 89: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	140, // 90: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	141, // 91: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	142, // 92: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	28,  // 93: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	143, // 94: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	144, // 95: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	145, // 96: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	146, // 97: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	147, // 98: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	148, // 99: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	29,  // 100: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	149, // 101: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	30,  // 102: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	150, // 103: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	151, // 104: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	35,  // 105: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	37,  // 106: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	152, // 107: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	153, // 108: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	154, // 109: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	18,  // 110: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	155, // 111: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	156, // 112: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	157, // 113: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	158, // 114: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	159, // 115: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 116: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	160, // 117: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	14,  // 118: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	161, // 119: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	162, // 120: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	163, // 121: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	1,   // 122: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	76,  // 123: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	77,  // 124: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	9,   // 125: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	93,  // 126: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	17,  // 127: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	90,  // 128: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	164, // 129: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	165, // 130: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	166, // 131: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	34,  // 132: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	167, // 133: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	168, // 134: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	169, // 135: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	170, // 136: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	171, // 137: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	172, // 138: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	173, // 139: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 140: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	20,  // 141: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	31,  // 142: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	174, // 143: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	175, // 144: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	176, // 145: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	177, // 146: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	178, // 147: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	179, // 148: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	180, // 149: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	181, // 150: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	182, // 151: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	183, // 152: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	184, // 153: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	185, // 154: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	186, // 155: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	95,  // 156: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	187, // 157: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	188, // 158: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	189, // 159: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	190, // 160: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	98,  // 161: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	191, // 162: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	24,  // 163: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	67,  // 164: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	36,  // 165: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	38,  // 166: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	192, // 167: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	193, // 168: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	194, // 169: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	195, // 170: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	196, // 171: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	197, // 172: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	198, // 173: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	199, // 174: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	200, // 175: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	201, // 176: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	202, // 177: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	203, // 178: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	204, // 179: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	41,  // 180: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	205, // 181: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	206, // 182: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	207, // 183: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	204, // 184: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 185: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	88,  // 186: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	48,  // 187: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 188: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	88,  // 189: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	208, // 190: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	209, // 191: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	52,  // 192: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	88,  // 193: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	88,  // 194: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	86,  // 195: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	86,  // 196: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 197: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	210, // 198: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	211, // 199: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	53,  // 200: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	54,  // 201: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	55,  // 202: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	212, // 203: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	22,  // 204: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	46,  // 205: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	51,  // 206: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	50,  // 207: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	213, // 208: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	214, // 209: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	215, // 210: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	216, // 211: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 212: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	217, // 213: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	218, // 214: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	219, // 215: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	220, // 216: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	221, // 217: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	222, // 218: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	223, // 219: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	224, // 220: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	225, // 221: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	208, // 222: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	226, // 223: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	227, // 224: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	228, // 225: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	229, // 226: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	230, // 227: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	231, // 228: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	49,  // 229: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	232, // 230: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	56,  // 231: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	233, // 232: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	61,  // 233: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	69,  // 234: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	234, // 235: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	65,  // 236: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	60,  // 237: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	68,  // 238: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	63,  // 239: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	59,  // 240: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	235, // 241: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	43,  // 242: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	236, // 243: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	237, // 244: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	238, // 245: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	239, // 246: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	44,  // 247: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	240, // 248: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	241, // 249: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	242, // 250: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	42,  // 251: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	243, // 252: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 253: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	244, // 254: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	202, // 255: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	224, // 256: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	216, // 257: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 258: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	88,  // 259: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	86,  // 260: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 261: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	245, // 262: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	40,  // 263: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	246, // 264: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	31,  // 265: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	47,  // 266: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	247, // 267: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	248, // 268: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	249, // 269: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	250, // 270: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	251, // 271: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	252, // 272: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	224, // 273: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	253, // 274: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	254, // 275: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	57,  // 276: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	255, // 277: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	62,  // 278: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	70,  // 279: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	256, // 280: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	64,  // 281: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	45,  // 282: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	257, // 283: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	258, // 284: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	259, // 285: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	0,   // 286: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	75,  // 287: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	74,  // 288: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	81,  // 289: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	75,  // 290: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	82,  // 291: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	72,  // 292: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	83,  // 293: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	84,  // 294: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	88,  // 295: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	85,  // 296: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	90,  // 297: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	298, // [298:298] is the sub-list for method output_type
-	298, // [298:298] is the sub-list for method input_type
-	298, // [298:298] is the sub-list for extension type_name
-	298, // [298:298] is the sub-list for extension extendee
-	0,   // [0:298] is the sub-list for field type_name
+	67,  // 64: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	70,  // 65: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	27,  // 66: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	21,  // 67: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	123, // 68: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	124, // 69: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	125, // 70: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	126, // 71: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	127, // 72: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	128, // 73: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	129, // 74: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	130, // 75: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	131, // 76: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	132, // 77: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	133, // 78: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	15,  // 79: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	134, // 80: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	135, // 81: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	136, // 82: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	137, // 83: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	138, // 84: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	139, // 85: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	140, // 86: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	141, // 87: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	142, // 88: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	16,  // 89: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	143, // 90: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	144, // 91: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	145, // 92: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	146, // 93: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	147, // 94: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	28,  // 95: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	148, // 96: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	149, // 97: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	150, // 98: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	151, // 99: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	152, // 100: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	153, // 101: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	29,  // 102: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	154, // 103: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	30,  // 104: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	155, // 105: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	156, // 106: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	35,  // 107: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	37,  // 108: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	157, // 109: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	158, // 110: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	159, // 111: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	18,  // 112: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	160, // 113: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	161, // 114: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	162, // 115: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	163, // 116: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	164, // 117: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 118: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	165, // 119: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	14,  // 120: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	166, // 121: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	167, // 122: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	168, // 123: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	1,   // 124: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	81,  // 125: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	82,  // 126: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	9,   // 127: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	98,  // 128: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	17,  // 129: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	95,  // 130: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	169, // 131: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	170, // 132: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	171, // 133: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	34,  // 134: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	172, // 135: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	173, // 136: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	174, // 137: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	175, // 138: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	176, // 139: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	177, // 140: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	178, // 141: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 142: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	20,  // 143: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	31,  // 144: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	179, // 145: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	180, // 146: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	181, // 147: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	182, // 148: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	183, // 149: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	184, // 150: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	185, // 151: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	186, // 152: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	187, // 153: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	188, // 154: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	189, // 155: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	190, // 156: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	191, // 157: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	100, // 158: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	192, // 159: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	193, // 160: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	194, // 161: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	195, // 162: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	103, // 163: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	196, // 164: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	24,  // 165: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	72,  // 166: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	68,  // 167: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	36,  // 168: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	38,  // 169: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	197, // 170: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	198, // 171: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	199, // 172: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	200, // 173: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	201, // 174: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	202, // 175: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	203, // 176: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	204, // 177: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	205, // 178: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	206, // 179: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	207, // 180: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	208, // 181: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	209, // 182: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	41,  // 183: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	210, // 184: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	211, // 185: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	212, // 186: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	209, // 187: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 188: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	93,  // 189: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	48,  // 190: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 191: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	93,  // 192: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	213, // 193: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	214, // 194: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	52,  // 195: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	93,  // 196: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	93,  // 197: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	91,  // 198: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	91,  // 199: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 200: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	215, // 201: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	216, // 202: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	53,  // 203: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	54,  // 204: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	55,  // 205: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	217, // 206: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	22,  // 207: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	46,  // 208: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	51,  // 209: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	50,  // 210: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	218, // 211: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	219, // 212: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	220, // 213: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	221, // 214: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 215: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	222, // 216: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	223, // 217: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	224, // 218: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	225, // 219: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	226, // 220: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	227, // 221: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	228, // 222: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	229, // 223: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	230, // 224: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	213, // 225: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	231, // 226: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	232, // 227: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	233, // 228: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	234, // 229: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	235, // 230: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	236, // 231: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	49,  // 232: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	237, // 233: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	56,  // 234: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	238, // 235: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	61,  // 236: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	74,  // 237: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	239, // 238: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	65,  // 239: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	60,  // 240: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	73,  // 241: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	71,  // 242: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	63,  // 243: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	59,  // 244: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	240, // 245: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	43,  // 246: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	241, // 247: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	242, // 248: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	243, // 249: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	244, // 250: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	44,  // 251: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	245, // 252: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	246, // 253: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	247, // 254: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	42,  // 255: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	248, // 256: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 257: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	249, // 258: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	207, // 259: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	229, // 260: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	221, // 261: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 262: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	93,  // 263: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	100, // 264: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	69,  // 265: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	69,  // 266: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	93,  // 267: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	91,  // 268: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 269: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	250, // 270: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	40,  // 271: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	251, // 272: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	31,  // 273: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	47,  // 274: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	252, // 275: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	253, // 276: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	254, // 277: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	255, // 278: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	256, // 279: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	257, // 280: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	229, // 281: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	258, // 282: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	259, // 283: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	57,  // 284: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	260, // 285: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	62,  // 286: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	75,  // 287: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	261, // 288: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	64,  // 289: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	45,  // 290: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	262, // 291: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	263, // 292: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	264, // 293: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 294: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	80,  // 295: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	79,  // 296: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	86,  // 297: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	80,  // 298: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	87,  // 299: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	77,  // 300: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	88,  // 301: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	89,  // 302: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	93,  // 303: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	90,  // 304: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	95,  // 305: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	306, // [306:306] is the sub-list for method output_type
+	306, // [306:306] is the sub-list for method input_type
+	306, // [306:306] is the sub-list for extension type_name
+	306, // [306:306] is the sub-list for extension extendee
+	0,   // [0:306] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -10381,6 +10760,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ReadExport)(nil),
 		(*KnowledgeBaseCall_BeginImport)(nil),
 		(*KnowledgeBaseCall_ReserveForRestore)(nil),
+		(*KnowledgeBaseCall_FindFeedback)(nil),
+		(*KnowledgeBaseCall_EraseFeedback)(nil),
 		(*KnowledgeBaseCall_EndImport)(nil),
 		(*KnowledgeBaseCall_Erased)(nil),
 		(*KnowledgeBaseCall_UpdateDocument)(nil),
@@ -10480,6 +10861,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_TestRuns)(nil),
 		(*KnowledgeBaseReply_ExportPage)(nil),
 		(*KnowledgeBaseReply_RestoreReservation)(nil),
+		(*KnowledgeBaseReply_FoundFeedback)(nil),
 		(*KnowledgeBaseReply_StorageHeld)(nil),
 		(*KnowledgeBaseReply_Use)(nil),
 		(*KnowledgeBaseReply_Draft)(nil),
@@ -10535,6 +10917,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_CheckStorage)(nil),
 		(*TenantCall_ImportSettings)(nil),
 		(*TenantCall_RestoreTenant)(nil),
+		(*TenantCall_IssueUserReceipt)(nil),
 		(*TenantCall_HoldDraft)(nil),
 		(*TenantCall_AddFile)(nil),
 		(*TenantCall_DeleteFile)(nil),
@@ -10549,7 +10932,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[70].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[75].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -10576,6 +10959,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_Webhooks)(nil),
 		(*TenantReply_WebhookDelivery)(nil),
 		(*TenantReply_WebhookDeliveries)(nil),
+		(*TenantReply_Receipt)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10583,7 +10967,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   85,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -56,8 +56,9 @@ type BackupServiceClient interface {
 	StreamBackup(context.Context, *v1.StreamBackupRequest) (BackupServiceStreamBackupClientStream, error)
 	// Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
 	// The first message carries the spec and all others carry the backup. Nothing changes until the
-	// whole backup is received and verified. Existing data is never overwritten. Errors:
-	// INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+	// whole backup is received and verified. Existing data is never overwritten. What this server
+	// has erased or revoked since the backup stays so. Errors: INVALID_ARGUMENT (BACKUP_INVALID),
+	// FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
 	// NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
 	// KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
 	RestoreBackup(context.Context) (BackupServiceRestoreBackupClientStream, error)
@@ -128,8 +129,9 @@ type BackupServiceHandler interface {
 	StreamBackup(context.Context, *v1.StreamBackupRequest, BackupServiceStreamBackupServerStream) error
 	// Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
 	// The first message carries the spec and all others carry the backup. Nothing changes until the
-	// whole backup is received and verified. Existing data is never overwritten. Errors:
-	// INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+	// whole backup is received and verified. Existing data is never overwritten. What this server
+	// has erased or revoked since the backup stays so. Errors: INVALID_ARGUMENT (BACKUP_INVALID),
+	// FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
 	// NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
 	// KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
 	RestoreBackup(context.Context, BackupServiceRestoreBackupServerStream) (*v1.RestoreBackupResponse, error)

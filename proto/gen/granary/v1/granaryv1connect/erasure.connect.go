@@ -35,6 +35,12 @@ const (
 	// ErasureServiceGetReceiptKeyProcedure is the procedure name of the ErasureService's GetReceiptKey
 	// RPC.
 	ErasureServiceGetReceiptKeyProcedure = "/granary.v1.ErasureService/GetReceiptKey"
+	// ErasureServiceExportEndUserProcedure is the procedure name of the ErasureService's ExportEndUser
+	// RPC.
+	ErasureServiceExportEndUserProcedure = "/granary.v1.ErasureService/ExportEndUser"
+	// ErasureServiceEraseEndUserProcedure is the procedure name of the ErasureService's EraseEndUser
+	// RPC.
+	ErasureServiceEraseEndUserProcedure = "/granary.v1.ErasureService/EraseEndUser"
 	// ErasureAdminServiceListTenantErasuresProcedure is the procedure name of the ErasureAdminService's
 	// ListTenantErasures RPC.
 	ErasureAdminServiceListTenantErasuresProcedure = "/granary.v1.ErasureAdminService/ListTenantErasures"
@@ -65,6 +71,22 @@ var (
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
+	erasureServiceExportEndUserSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_erasure_proto.Services().ByName("ErasureService").Methods().ByName("ExportEndUser"),
+			Procedure:        ErasureServiceExportEndUserProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	erasureServiceEraseEndUserSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_erasure_proto.Services().ByName("ErasureService").Methods().ByName("EraseEndUser"),
+			Procedure:        ErasureServiceEraseEndUserProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 )
 
 // ErasureServiceClient is a client for the granary.v1.ErasureService service.
@@ -76,6 +98,13 @@ type ErasureServiceClient interface {
 	ListErasureReceipts(context.Context, *v1.ListErasureReceiptsRequest) (*v1.ListErasureReceiptsResponse, error)
 	// Returns the public key that verifies erasure receipts.
 	GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error)
+	// Returns the data that the tenant holds about one end user, for a subject access request.
+	ExportEndUser(context.Context, *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error)
+	// Permanently deletes one end user's feedback in all knowledge bases, and their stored
+	// conversations. Groups, roles, access rules and the audit log are not changed. If the call fails,
+	// repeat it: the receipt counts what that call erased. Errors: FAILED_PRECONDITION
+	// (UPGRADE_UNFINISHED).
+	EraseEndUser(context.Context, *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error)
 }
 
 // NewErasureServiceClient constructs a client for the granary.v1.ErasureService service. Multiple
@@ -93,6 +122,13 @@ type ErasureServiceHandler interface {
 	ListErasureReceipts(context.Context, *v1.ListErasureReceiptsRequest) (*v1.ListErasureReceiptsResponse, error)
 	// Returns the public key that verifies erasure receipts.
 	GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error)
+	// Returns the data that the tenant holds about one end user, for a subject access request.
+	ExportEndUser(context.Context, *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error)
+	// Permanently deletes one end user's feedback in all knowledge bases, and their stored
+	// conversations. Groups, roles, access rules and the audit log are not changed. If the call fails,
+	// repeat it: the receipt counts what that call erased. Errors: FAILED_PRECONDITION
+	// (UPGRADE_UNFINISHED).
+	EraseEndUser(context.Context, *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error)
 }
 
 // RegisterErasureServiceHandler registers svc as the granary.v1.ErasureService implementation on
@@ -103,6 +139,8 @@ func RegisterErasureServiceHandler(server *connect.Server, svc ErasureServiceHan
 		connect.Method{Spec: erasureServiceGetErasureReceiptSpec(), Handler: adapter.getErasureReceipt},
 		connect.Method{Spec: erasureServiceListErasureReceiptsSpec(), Handler: adapter.listErasureReceipts},
 		connect.Method{Spec: erasureServiceGetReceiptKeySpec(), Handler: adapter.getReceiptKey},
+		connect.Method{Spec: erasureServiceExportEndUserSpec(), Handler: adapter.exportEndUser},
+		connect.Method{Spec: erasureServiceEraseEndUserSpec(), Handler: adapter.eraseEndUser},
 	)
 }
 
@@ -119,6 +157,14 @@ func (UnimplementedErasureServiceHandler) ListErasureReceipts(context.Context, *
 
 func (UnimplementedErasureServiceHandler) GetReceiptKey(context.Context, *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ErasureService.GetReceiptKey is not implemented")
+}
+
+func (UnimplementedErasureServiceHandler) ExportEndUser(context.Context, *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ErasureService.ExportEndUser is not implemented")
+}
+
+func (UnimplementedErasureServiceHandler) EraseEndUser(context.Context, *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ErasureService.EraseEndUser is not implemented")
 }
 
 type erasureServiceClient struct {
@@ -144,6 +190,22 @@ func (c *erasureServiceClient) ListErasureReceipts(ctx context.Context, req *v1.
 func (c *erasureServiceClient) GetReceiptKey(ctx context.Context, req *v1.GetReceiptKeyRequest) (*v1.GetReceiptKeyResponse, error) {
 	var res v1.GetReceiptKeyResponse
 	if err := c.client.CallUnary(ctx, erasureServiceGetReceiptKeySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *erasureServiceClient) ExportEndUser(ctx context.Context, req *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error) {
+	var res v1.ExportEndUserResponse
+	if err := c.client.CallUnary(ctx, erasureServiceExportEndUserSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *erasureServiceClient) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error) {
+	var res v1.EraseEndUserResponse
+	if err := c.client.CallUnary(ctx, erasureServiceEraseEndUserSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -181,6 +243,30 @@ func (h erasureServiceHandler) getReceiptKey(ctx context.Context, _ connect.Spec
 		return err
 	}
 	res, err := h.svc.GetReceiptKey(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h erasureServiceHandler) exportEndUser(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExportEndUserRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ExportEndUser(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h erasureServiceHandler) eraseEndUser(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EraseEndUserRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.EraseEndUser(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/backup.proto.
  */
 export const file_granary_v1_backup: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL2JhY2t1cC5wcm90bxIKZ3JhbmFyeS52MSIVChNTdHJlYW1CYWNrdXBSZXF1ZXN0IiQKFFN0cmVhbUJhY2t1cFJlc3BvbnNlEgwKBGRhdGEYASABKAwihQEKEVJlc3RvcmVCYWNrdXBTcGVjEhUKDXNvdXJjZV90ZW5hbnQYASABKAkSHQoVc291cmNlX2tub3dsZWRnZV9iYXNlGAIgASgJEg4KBnRlbmFudBgDIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgEIAEoCRISCgptYXN0ZXJfa2V5GAUgASgJIl0KFFJlc3RvcmVCYWNrdXBSZXF1ZXN0Ei0KBHNwZWMYASABKAsyHS5ncmFuYXJ5LnYxLlJlc3RvcmVCYWNrdXBTcGVjSAASDgoEZGF0YRgCIAEoDEgAQgYKBHBhcnQiSAoVUmVzdG9yZWRLbm93bGVkZ2VCYXNlEgwKBG5hbWUYASABKAkSEQoJZG9jdW1lbnRzGAIgASgDEg4KBmNodW5rcxgDIAEoAyJ1ChVSZXN0b3JlQmFja3VwUmVzcG9uc2USDgoGdGVuYW50GAEgASgJEjoKD2tub3dsZWRnZV9iYXNlcxgCIAMoCzIhLmdyYW5hcnkudjEuUmVzdG9yZWRLbm93bGVkZ2VCYXNlEhAKCHdhcm5pbmdzGAMgAygJMrwBCg1CYWNrdXBTZXJ2aWNlElMKDFN0cmVhbUJhY2t1cBIfLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVxdWVzdBogLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVzcG9uc2UwARJWCg1SZXN0b3JlQmFja3VwEiAuZ3JhbmFyeS52MS5SZXN0b3JlQmFja3VwUmVxdWVzdBohLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFJlc3BvbnNlKAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw");
+  fileDesc("ChdncmFuYXJ5L3YxL2JhY2t1cC5wcm90bxIKZ3JhbmFyeS52MSIVChNTdHJlYW1CYWNrdXBSZXF1ZXN0IiQKFFN0cmVhbUJhY2t1cFJlc3BvbnNlEgwKBGRhdGEYASABKAwimQEKEVJlc3RvcmVCYWNrdXBTcGVjEhUKDXNvdXJjZV90ZW5hbnQYASABKAkSHQoVc291cmNlX2tub3dsZWRnZV9iYXNlGAIgASgJEg4KBnRlbmFudBgDIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgEIAEoCRISCgptYXN0ZXJfa2V5GAUgASgJEhIKCmJyaW5nX2JhY2sYBiADKAkiXQoUUmVzdG9yZUJhY2t1cFJlcXVlc3QSLQoEc3BlYxgBIAEoCzIdLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFNwZWNIABIOCgRkYXRhGAIgASgMSABCBgoEcGFydCJIChVSZXN0b3JlZEtub3dsZWRnZUJhc2USDAoEbmFtZRgBIAEoCRIRCglkb2N1bWVudHMYAiABKAMSDgoGY2h1bmtzGAMgASgDIocBChVSZXN0b3JlQmFja3VwUmVzcG9uc2USDgoGdGVuYW50GAEgASgJEjoKD2tub3dsZWRnZV9iYXNlcxgCIAMoCzIhLmdyYW5hcnkudjEuUmVzdG9yZWRLbm93bGVkZ2VCYXNlEhAKCHdhcm5pbmdzGAMgAygJEhAKCHdpdGhoZWxkGAQgAygJMrwBCg1CYWNrdXBTZXJ2aWNlElMKDFN0cmVhbUJhY2t1cBIfLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVxdWVzdBogLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVzcG9uc2UwARJWCg1SZXN0b3JlQmFja3VwEiAuZ3JhbmFyeS52MS5SZXN0b3JlQmFja3VwUmVxdWVzdBohLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFJlc3BvbnNlKAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw");
 
 /**
  * @generated from message granary.v1.StreamBackupRequest
@@ -86,6 +86,14 @@ export type RestoreBackupSpec = Message<"granary.v1.RestoreBackupSpec"> & {
    * @generated from field: string master_key = 5;
    */
   masterKey: string;
+
+  /**
+   * Items to restore although they were erased or revoked after the backup, named as in
+   * RestoreBackupResponse.withheld. "*" restores all of them.
+   *
+   * @generated from field: repeated string bring_back = 6;
+   */
+  bringBack: string[];
 };
 
 /**
@@ -185,6 +193,16 @@ export type RestoreBackupResponse = Message<"granary.v1.RestoreBackupResponse"> 
    * @generated from field: repeated string warnings = 3;
    */
   warnings: string[];
+
+  /**
+   * What the backup has and the restore left out, because it was erased or revoked since. Each is
+   * knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
+   * files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
+   * the backup.
+   *
+   * @generated from field: repeated string withheld = 4;
+   */
+  withheld: string[];
 };
 
 /**
@@ -217,8 +235,9 @@ export const BackupService: GenService<{
   /**
    * Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
    * The first message carries the spec and all others carry the backup. Nothing changes until the
-   * whole backup is received and verified. Existing data is never overwritten. Errors:
-   * INVALID_ARGUMENT (BACKUP_INVALID), FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED),
+   * whole backup is received and verified. Existing data is never overwritten. What this server
+   * has erased or revoked since the backup stays so. Errors: INVALID_ARGUMENT (BACKUP_INVALID),
+   * FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
    * NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
    * KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
    *

@@ -6,13 +6,17 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Turn } from "./ask_pb.js";
+import { file_granary_v1_ask } from "./ask_pb.js";
+import type { Feedback } from "./search_pb.js";
+import { file_granary_v1_search } from "./search_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file granary/v1/erasure.proto.
  */
 export const file_granary_v1_erasure: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL2VyYXN1cmUucHJvdG8SCmdyYW5hcnkudjEiqgEKDUVyYXN1cmVDb3VudHMSFwoPa25vd2xlZGdlX2Jhc2VzGAEgASgDEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSDwoHdmVjdG9ycxgEIAEoAxINCgVibG9icxgFIAEoAxIOCgZldmVudHMYBiABKAMSFQoNY2FjaGVkX2NodW5rcxgHIAEoAxIWCg5hY2Nlc3NfZW50cmllcxgIIAEoAyK4AgoORXJhc3VyZVJlY2VpcHQSDAoEbmFtZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSCwoDdWlkGAMgASgJEg4KBnRlbmFudBgEIAEoCRIUCgxyZXF1ZXN0ZWRfYnkYBSABKAkSMAoMcmVxdWVzdF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIxCg1jb21wbGV0ZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YCCABKAkSKQoGY291bnRzGAkgASgLMhkuZ3JhbmFyeS52MS5FcmFzdXJlQ291bnRzEhUKDWtleV9kZXN0cm95ZWQYCiABKAgSDAoEbm9kZRgLIAEoCRIQCghlbnZlbG9wZRgMIAEoDCIoChhHZXRFcmFzdXJlUmVjZWlwdFJlcXVlc3QSDAoEbmFtZRgBIAEoCSJIChlHZXRFcmFzdXJlUmVjZWlwdFJlc3BvbnNlEisKB3JlY2VpcHQYASABKAsyGi5ncmFuYXJ5LnYxLkVyYXN1cmVSZWNlaXB0Im0KGkxpc3RFcmFzdXJlUmVjZWlwdHNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEhYKDmtub3dsZWRnZV9iYXNlGAMgASgJEhAKCGRvY3VtZW50GAQgASgJImQKG0xpc3RFcmFzdXJlUmVjZWlwdHNSZXNwb25zZRIsCghyZWNlaXB0cxgBIAMoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhYKFEdldFJlY2VpcHRLZXlSZXF1ZXN0IjsKFUdldFJlY2VpcHRLZXlSZXNwb25zZRIOCgZrZXlfaWQYASABKAkSEgoKcHVibGljX2tleRgCIAEoCSJSChlMaXN0VGVuYW50RXJhc3VyZXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEg4KBnRlbmFudBgDIAEoCSJjChpMaXN0VGVuYW50RXJhc3VyZXNSZXNwb25zZRIsCghyZWNlaXB0cxgBIAMoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJMr8CCg5FcmFzdXJlU2VydmljZRJlChFHZXRFcmFzdXJlUmVjZWlwdBIkLmdyYW5hcnkudjEuR2V0RXJhc3VyZVJlY2VpcHRSZXF1ZXN0GiUuZ3JhbmFyeS52MS5HZXRFcmFzdXJlUmVjZWlwdFJlc3BvbnNlIgOQAgESawoTTGlzdEVyYXN1cmVSZWNlaXB0cxImLmdyYW5hcnkudjEuTGlzdEVyYXN1cmVSZWNlaXB0c1JlcXVlc3QaJy5ncmFuYXJ5LnYxLkxpc3RFcmFzdXJlUmVjZWlwdHNSZXNwb25zZSIDkAIBElkKDUdldFJlY2VpcHRLZXkSIC5ncmFuYXJ5LnYxLkdldFJlY2VpcHRLZXlSZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRSZWNlaXB0S2V5UmVzcG9uc2UiA5ACATJ/ChNFcmFzdXJlQWRtaW5TZXJ2aWNlEmgKEkxpc3RUZW5hbnRFcmFzdXJlcxIlLmdyYW5hcnkudjEuTGlzdFRlbmFudEVyYXN1cmVzUmVxdWVzdBomLmdyYW5hcnkudjEuTGlzdFRlbmFudEVyYXN1cmVzUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_timestamp]);
+  fileDesc("ChhncmFuYXJ5L3YxL2VyYXN1cmUucHJvdG8SCmdyYW5hcnkudjEi0wEKDUVyYXN1cmVDb3VudHMSFwoPa25vd2xlZGdlX2Jhc2VzGAEgASgDEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSDwoHdmVjdG9ycxgEIAEoAxINCgVibG9icxgFIAEoAxIOCgZldmVudHMYBiABKAMSFQoNY2FjaGVkX2NodW5rcxgHIAEoAxIWCg5hY2Nlc3NfZW50cmllcxgIIAEoAxIQCghmZWVkYmFjaxgJIAEoAxIVCg1jb252ZXJzYXRpb25zGAogASgDIrgCCg5FcmFzdXJlUmVjZWlwdBIMCgRuYW1lGAEgASgJEg4KBnRhcmdldBgCIAEoCRILCgN1aWQYAyABKAkSDgoGdGVuYW50GAQgASgJEhQKDHJlcXVlc3RlZF9ieRgFIAEoCRIwCgxyZXF1ZXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjEKDWNvbXBsZXRlX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnJlYXNvbhgIIAEoCRIpCgZjb3VudHMYCSABKAsyGS5ncmFuYXJ5LnYxLkVyYXN1cmVDb3VudHMSFQoNa2V5X2Rlc3Ryb3llZBgKIAEoCBIMCgRub2RlGAsgASgJEhAKCGVudmVsb3BlGAwgASgMIigKGEdldEVyYXN1cmVSZWNlaXB0UmVxdWVzdBIMCgRuYW1lGAEgASgJIkgKGUdldEVyYXN1cmVSZWNlaXB0UmVzcG9uc2USKwoHcmVjZWlwdBgBIAEoCzIaLmdyYW5hcnkudjEuRXJhc3VyZVJlY2VpcHQibQoaTGlzdEVyYXN1cmVSZWNlaXB0c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSFgoOa25vd2xlZGdlX2Jhc2UYAyABKAkSEAoIZG9jdW1lbnQYBCABKAkiZAobTGlzdEVyYXN1cmVSZWNlaXB0c1Jlc3BvbnNlEiwKCHJlY2VpcHRzGAEgAygLMhouZ3JhbmFyeS52MS5FcmFzdXJlUmVjZWlwdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiFgoUR2V0UmVjZWlwdEtleVJlcXVlc3QiOwoVR2V0UmVjZWlwdEtleVJlc3BvbnNlEg4KBmtleV9pZBgBIAEoCRISCgpwdWJsaWNfa2V5GAIgASgJIiQKFEV4cG9ydEVuZFVzZXJSZXF1ZXN0EgwKBHVzZXIYASABKAkiUQoPRW5kVXNlckZlZWRiYWNrEhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEiYKCGZlZWRiYWNrGAIgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjayI1ChJTdG9yZWRDb252ZXJzYXRpb24SHwoFdHVybnMYASADKAsyEC5ncmFuYXJ5LnYxLlR1cm4ijQEKFUV4cG9ydEVuZFVzZXJSZXNwb25zZRItCghmZWVkYmFjaxgBIAMoCzIbLmdyYW5hcnkudjEuRW5kVXNlckZlZWRiYWNrEjUKDWNvbnZlcnNhdGlvbnMYAiADKAsyHi5ncmFuYXJ5LnYxLlN0b3JlZENvbnZlcnNhdGlvbhIOCgZncm91cHMYAyADKAkiIwoTRXJhc2VFbmRVc2VyUmVxdWVzdBIMCgR1c2VyGAEgASgJIkMKFEVyYXNlRW5kVXNlclJlc3BvbnNlEisKB3JlY2VpcHQYASABKAsyGi5ncmFuYXJ5LnYxLkVyYXN1cmVSZWNlaXB0IlIKGUxpc3RUZW5hbnRFcmFzdXJlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSDgoGdGVuYW50GAMgASgJImMKGkxpc3RUZW5hbnRFcmFzdXJlc1Jlc3BvbnNlEiwKCHJlY2VpcHRzGAEgAygLMhouZ3JhbmFyeS52MS5FcmFzdXJlUmVjZWlwdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAky8gMKDkVyYXN1cmVTZXJ2aWNlEmUKEUdldEVyYXN1cmVSZWNlaXB0EiQuZ3JhbmFyeS52MS5HZXRFcmFzdXJlUmVjZWlwdFJlcXVlc3QaJS5ncmFuYXJ5LnYxLkdldEVyYXN1cmVSZWNlaXB0UmVzcG9uc2UiA5ACARJrChNMaXN0RXJhc3VyZVJlY2VpcHRzEiYuZ3JhbmFyeS52MS5MaXN0RXJhc3VyZVJlY2VpcHRzUmVxdWVzdBonLmdyYW5hcnkudjEuTGlzdEVyYXN1cmVSZWNlaXB0c1Jlc3BvbnNlIgOQAgESWQoNR2V0UmVjZWlwdEtleRIgLmdyYW5hcnkudjEuR2V0UmVjZWlwdEtleVJlcXVlc3QaIS5ncmFuYXJ5LnYxLkdldFJlY2VpcHRLZXlSZXNwb25zZSIDkAIBElkKDUV4cG9ydEVuZFVzZXISIC5ncmFuYXJ5LnYxLkV4cG9ydEVuZFVzZXJSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBvcnRFbmRVc2VyUmVzcG9uc2UiA5ACARJWCgxFcmFzZUVuZFVzZXISHy5ncmFuYXJ5LnYxLkVyYXNlRW5kVXNlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkVyYXNlRW5kVXNlclJlc3BvbnNlIgOQAgIyfwoTRXJhc3VyZUFkbWluU2VydmljZRJoChJMaXN0VGVuYW50RXJhc3VyZXMSJS5ncmFuYXJ5LnYxLkxpc3RUZW5hbnRFcmFzdXJlc1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3RUZW5hbnRFcmFzdXJlc1Jlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_timestamp, file_granary_v1_ask, file_granary_v1_search]);
 
 /**
  * The number of erased items by type.
@@ -69,6 +73,20 @@ export type ErasureCounts = Message<"granary.v1.ErasureCounts"> & {
    * @generated from field: int64 access_entries = 8;
    */
   accessEntries: bigint;
+
+  /**
+   * Feedback entries of an end user.
+   *
+   * @generated from field: int64 feedback = 9;
+   */
+  feedback: bigint;
+
+  /**
+   * Stored conversations of an end user.
+   *
+   * @generated from field: int64 conversations = 10;
+   */
+  conversations: bigint;
 };
 
 /**
@@ -92,8 +110,8 @@ export type ErasureReceipt = Message<"granary.v1.ErasureReceipt"> & {
   name: string;
 
   /**
-   * The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb} or
-   * tenants/{tenant}.
+   * The erased resource: knowledgeBases/{kb}/documents/{doc}, knowledgeBases/{kb},
+   * tenants/{tenant}, or endUsers/{hash}, where the hash is the SHA-256 of the user's id in hex.
    *
    * @generated from field: string target = 2;
    */
@@ -310,6 +328,140 @@ export const GetReceiptKeyResponseSchema: GenMessage<GetReceiptKeyResponse> = /*
   messageDesc(file_granary_v1_erasure, 7);
 
 /**
+ * @generated from message granary.v1.ExportEndUserRequest
+ */
+export type ExportEndUserRequest = Message<"granary.v1.ExportEndUserRequest"> & {
+  /**
+   * The user of scoped tokens and of as_user, or the subject of access tokens.
+   *
+   * @generated from field: string user = 1;
+   */
+  user: string;
+};
+
+/**
+ * Describes the message granary.v1.ExportEndUserRequest.
+ * Use `create(ExportEndUserRequestSchema)` to create a new message.
+ */
+export const ExportEndUserRequestSchema: GenMessage<ExportEndUserRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 8);
+
+/**
+ * An end user's feedback in one knowledge base.
+ *
+ * @generated from message granary.v1.EndUserFeedback
+ */
+export type EndUserFeedback = Message<"granary.v1.EndUserFeedback"> & {
+  /**
+   * Format: knowledgeBases/{kb}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Oldest first.
+   *
+   * @generated from field: repeated granary.v1.Feedback feedback = 2;
+   */
+  feedback: Feedback[];
+};
+
+/**
+ * Describes the message granary.v1.EndUserFeedback.
+ * Use `create(EndUserFeedbackSchema)` to create a new message.
+ */
+export const EndUserFeedbackSchema: GenMessage<EndUserFeedback> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 9);
+
+/**
+ * The turns that were stored with one answer, oldest first.
+ *
+ * @generated from message granary.v1.StoredConversation
+ */
+export type StoredConversation = Message<"granary.v1.StoredConversation"> & {
+  /**
+   * @generated from field: repeated granary.v1.Turn turns = 1;
+   */
+  turns: Turn[];
+};
+
+/**
+ * Describes the message granary.v1.StoredConversation.
+ * Use `create(StoredConversationSchema)` to create a new message.
+ */
+export const StoredConversationSchema: GenMessage<StoredConversation> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 10);
+
+/**
+ * @generated from message granary.v1.ExportEndUserResponse
+ */
+export type ExportEndUserResponse = Message<"granary.v1.ExportEndUserResponse"> & {
+  /**
+   * @generated from field: repeated granary.v1.EndUserFeedback feedback = 1;
+   */
+  feedback: EndUserFeedback[];
+
+  /**
+   * The user's questions. Answers are omitted, because they quote documents that may since have
+   * been erased.
+   *
+   * @generated from field: repeated granary.v1.StoredConversation conversations = 2;
+   */
+  conversations: StoredConversation[];
+
+  /**
+   * The groups of the directory that contain the user, directly or through other groups.
+   *
+   * @generated from field: repeated string groups = 3;
+   */
+  groups: string[];
+};
+
+/**
+ * Describes the message granary.v1.ExportEndUserResponse.
+ * Use `create(ExportEndUserResponseSchema)` to create a new message.
+ */
+export const ExportEndUserResponseSchema: GenMessage<ExportEndUserResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 11);
+
+/**
+ * @generated from message granary.v1.EraseEndUserRequest
+ */
+export type EraseEndUserRequest = Message<"granary.v1.EraseEndUserRequest"> & {
+  /**
+   * The user of scoped tokens and of as_user, or the subject of access tokens.
+   *
+   * @generated from field: string user = 1;
+   */
+  user: string;
+};
+
+/**
+ * Describes the message granary.v1.EraseEndUserRequest.
+ * Use `create(EraseEndUserRequestSchema)` to create a new message.
+ */
+export const EraseEndUserRequestSchema: GenMessage<EraseEndUserRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 12);
+
+/**
+ * @generated from message granary.v1.EraseEndUserResponse
+ */
+export type EraseEndUserResponse = Message<"granary.v1.EraseEndUserResponse"> & {
+  /**
+   * @generated from field: granary.v1.ErasureReceipt receipt = 1;
+   */
+  receipt?: ErasureReceipt;
+};
+
+/**
+ * Describes the message granary.v1.EraseEndUserResponse.
+ * Use `create(EraseEndUserResponseSchema)` to create a new message.
+ */
+export const EraseEndUserResponseSchema: GenMessage<EraseEndUserResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_erasure, 13);
+
+/**
  * @generated from message granary.v1.ListTenantErasuresRequest
  */
 export type ListTenantErasuresRequest = Message<"granary.v1.ListTenantErasuresRequest"> & {
@@ -340,7 +492,7 @@ export type ListTenantErasuresRequest = Message<"granary.v1.ListTenantErasuresRe
  * Use `create(ListTenantErasuresRequestSchema)` to create a new message.
  */
 export const ListTenantErasuresRequestSchema: GenMessage<ListTenantErasuresRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 8);
+  messageDesc(file_granary_v1_erasure, 14);
 
 /**
  * @generated from message granary.v1.ListTenantErasuresResponse
@@ -364,7 +516,7 @@ export type ListTenantErasuresResponse = Message<"granary.v1.ListTenantErasuresR
  * Use `create(ListTenantErasuresResponseSchema)` to create a new message.
  */
 export const ListTenantErasuresResponseSchema: GenMessage<ListTenantErasuresResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_erasure, 9);
+  messageDesc(file_granary_v1_erasure, 15);
 
 /**
  * Provides erasure receipts: proof that data of the caller's tenant was permanently deleted. A
@@ -404,6 +556,29 @@ export const ErasureService: GenService<{
     methodKind: "unary";
     input: typeof GetReceiptKeyRequestSchema;
     output: typeof GetReceiptKeyResponseSchema;
+  },
+  /**
+   * Returns the data that the tenant holds about one end user, for a subject access request.
+   *
+   * @generated from rpc granary.v1.ErasureService.ExportEndUser
+   */
+  exportEndUser: {
+    methodKind: "unary";
+    input: typeof ExportEndUserRequestSchema;
+    output: typeof ExportEndUserResponseSchema;
+  },
+  /**
+   * Permanently deletes one end user's feedback in all knowledge bases, and their stored
+   * conversations. Groups, roles, access rules and the audit log are not changed. If the call fails,
+   * repeat it: the receipt counts what that call erased. Errors: FAILED_PRECONDITION
+   * (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.ErasureService.EraseEndUser
+   */
+  eraseEndUser: {
+    methodKind: "unary";
+    input: typeof EraseEndUserRequestSchema;
+    output: typeof EraseEndUserResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_granary_v1_erasure, 0);

@@ -1,0 +1,207 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A restore must not undo what the cluster has erased or revoked since the backup. Erasures are known from their
+// receipts. Revocations are known from the present state of the tenant or knowledge base, while that exists.
+
+// withhold reports whether an erased or revoked item stays so, and then lists it in the result.
+func (j *job) withhold(name string) bool {
+	if slices.Contains(j.BringBack, "*") || slices.Contains(j.BringBack, name) {
+		return false
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.result.Withheld = append(j.result.Withheld, name)
+	return true
+}
+
+// staysErased is withhold for an item that has a receipt. An erasure before its creation was of another item.
+func (j *job) staysErased(name string, created time.Time) bool {
+	at, erased := j.erased[name]
+	return erased && !at.Before(created) && j.withhold(name)
+}
+
+// isUserErased is staysErased for what a subject wrote at a time.
+func (j *job) isUserErased(subject string, at time.Time) bool {
+	return slices.ContainsFunc(kb.UserIDsOf(subject), func(id string) bool { return j.staysErased(kb.UserTarget(id), at) })
+}
+
+// finish completes the result.
+func (j *job) finish() *granaryv1.RestoreBackupResponse {
+	slices.Sort(j.result.Withheld)
+	if j.result.Withheld = slices.Compact(j.result.GetWithheld()); len(j.result.GetWithheld()) > 0 {
+		j.warn("Items that stay erased or revoked: %d. To get one back, restore again with --bring-back NAME.", len(j.result.GetWithheld()))
+	}
+	return j.result
+}
+
+// loadErasures reads the receipts that the cluster has and the backup lacks. It reports whether the source tenant
+// has existed here without a break, so that its state shows what was revoked.
+func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
+	inBackup := make(map[string]bool)
+	j.erased = make(map[string]time.Time)
+	err = j.eachReceipt(ctx, j.From, func(r kb.Receipt) { inBackup[r.Name] = true })
+	if err == nil {
+		err = j.eachReceipt(ctx, j.To, func(r kb.Receipt) {
+			if !inBackup[r.Name] && r.RequestTime.After(j.erased[r.Target]) {
+				j.erased[r.Target] = r.RequestTime
+			}
+		})
+	}
+	if err == nil {
+		continues, err = j.continues(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant})
+	}
+	if err == nil && !continues {
+		j.warn("Tenant %s was erased since the backup, or is from another cluster, so this server cannot know all that was erased or revoked in it. "+
+			"Repeat those erasures and revocations.", j.SourceTenant)
+	}
+	return continues, err
+}
+
+func (j *job) eachReceipt(ctx context.Context, store Store, visit func(kb.Receipt)) error {
+	for q := (journal.ReceiptQuery{Tenant: j.SourceTenant, Limit: pageSize}); ; {
+		rows, err := store.Receipts(ctx, q)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		for _, row := range rows {
+			r, err := kb.ReadReceipt(row.Body)
+			if err != nil {
+				return err
+			}
+			visit(r)
+		}
+		q.After = rows[len(rows)-1]
+	}
+}
+
+// continues reports whether a journal in the cluster extends the one in the backup.
+func (j *job) continues(ctx context.Context, id journal.Identity) (bool, error) {
+	var last [2][]journal.Event
+	owner, err := j.From.Owner(ctx, id)
+	for i, store := range []Store{j.From, j.To} {
+		if err == nil {
+			last[i], err = store.Events(ctx, id, max(0, owner.Head-1), 1)
+		}
+	}
+	if errors.Is(err, journal.ErrNotFound) {
+		return false, nil
+	}
+	return len(last[0]) == 1 && len(last[1]) == 1 && bytes.Equal(last[0][0].Hash, last[1][0].Hash), err
+}
+
+// keepRevoked removes from a tenant of the backup the access that it has revoked since.
+func (j *job) keepRevoked(ctx context.Context, source *tenant.Tenant) error {
+	if continues, err := j.loadErasures(ctx); !continues {
+		return err
+	}
+	present, err := j.readTenant(ctx, j.To)
+	if err == nil {
+		source.KeepRevoked(present, j.withhold)
+	}
+	return err
+}
+
+// reapply deletes the documents that were erased since the backup, and narrows the rules that were narrowed. The
+// knowledge base is still invisible, and its grain erases the documents when it loads.
+func (c *copier) reapply(ctx context.Context) error {
+	var present *kb.KB
+	continues, err := c.continues(ctx, c.from)
+	if continues {
+		present, err = c.readKnowledgeBase(ctx, c.To, c.from.ID)
+	}
+	if err != nil {
+		return err
+	}
+	origin := c.origin()
+	for d := range c.source.Documents.All { // members of archives have receipts and rules of their own
+		if e := c.changeSince(c.state.Document(d.ID), present); e != nil {
+			err = c.add(origin, e)
+		}
+		if err == nil && len(c.pending.Events) >= grain.MaxBatchEvents {
+			err = c.flush(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changeSince returns the event that repeats a document's erasure or loss of readers, or nil. present is nil if the
+// knowledge base no longer exists.
+func (c *copier) changeSince(d *kb.Document, present *kb.KB) kb.Event {
+	name := wire.DocumentName(c.from.ID, d.ID)
+	if d.State == kb.StateDeleting {
+		return nil
+	}
+	var now *kb.Document
+	if present != nil {
+		now = present.Document(d.ID)
+	}
+	isErasing := now != nil && now.State == kb.StateDeleting // it has no receipt yet
+	if c.staysErased(name, d.Created) || isErasing && c.withhold(name) {
+		return &kb.DocumentDeleteRequested{ID: d.ID, By: c.Header.GetPrincipal()}
+	}
+	if now == nil || d.Source.File != "" {
+		return nil
+	}
+	rule := c.state.Access.Policy().Narrow(d.Access(), present.Access.Policy().Resolve(now.Access()))
+	if rule == nil || !c.withhold(name+"/access") {
+		return nil
+	}
+	return &kb.DocumentAccessChanged{ID: d.ID, Access: rule}
+}
+
+// checkDeniedGroups refuses a knowledge base whose rules deny groups of the backup's directory that the target tenant
+// lacks, because their members could then read the documents.
+func (j *job) checkDeniedGroups(ctx context.Context, source *kb.KB) error {
+	denied := make(map[string]bool)
+	for d := range source.Documents.All {
+		if rule := source.Access.Policy().Resolve(d.Access()); rule != nil {
+			for _, p := range rule.Deny {
+				denied[p] = true
+			}
+		}
+	}
+	if len(denied) == 0 {
+		return nil
+	}
+	from, err := j.readTenant(ctx, j.From)
+	if err != nil {
+		return err
+	}
+	var missing []string
+	groups, _ := from.GroupIDs("", tenant.MaxGroups)
+	for _, id := range groups {
+		if !denied[kb.GroupPrefix+id] {
+			continue
+		}
+		_, err := j.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{
+			ListGroupMembers: &granaryv1.ListGroupMembersRequest{Group: id, PageSize: 1}}})
+		if kb.Is(err, kb.ReasonGroupNotFound) {
+			missing = append(missing, kb.GroupPrefix+id)
+		} else if err != nil {
+			return err
+		}
+	}
+	if len(missing) > 0 {
+		return tenant.MissingDenyGroupsError(missing)
+	}
+	return nil
+}

@@ -1,0 +1,180 @@
+package tenancy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	concurrentBases = 8   // knowledge bases that are searched for a user's feedback at a time
+	eraseBatch      = 200 // feedback entries per commit
+)
+
+// ExportEndUser implements the service.
+func (s erasures) ExportEndUser(ctx context.Context, req *v1.ExportEndUserRequest) (*v1.ExportEndUserResponse, error) {
+	var mu sync.Mutex
+	out := &v1.ExportEndUserResponse{}
+	err := s.eachFeedback(ctx, req.GetUser(), func(_ context.Context, id string, found *nodev1.FoundFeedback) error {
+		mu.Lock()
+		defer mu.Unlock()
+		out.Feedback = append(out.Feedback, &v1.EndUserFeedback{KnowledgeBase: rpc.KnowledgeBasesPrefix + id, Feedback: found.GetFeedback()})
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(out.Feedback, func(a, b *v1.EndUserFeedback) int { return cmp.Compare(a.GetKnowledgeBase(), b.GetKnowledgeBase()) })
+	if out.Conversations, err = s.readConversations(ctx, req.GetUser()); err != nil {
+		return nil, err
+	}
+	reply, err := s.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetAccess{
+		GetAccess: &nodev1.GetAccess{Principals: []string{kb.UserPrefix + req.GetUser()}}}}, caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
+	for _, p := range reply.GetAccess().GetReader().GetPrincipals() {
+		if group, ok := strings.CutPrefix(p, kb.GroupPrefix); ok {
+			out.Groups = append(out.Groups, group)
+		}
+	}
+	return out, err
+}
+
+// EraseEndUser implements the service. The receipt is issued last, so it proves that every step succeeded.
+func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest) (*v1.EraseEndUserResponse, error) {
+	tenant := caller.FromContext(ctx).Principal.Tenant
+	issue := &nodev1.IssueUserReceipt{User: req.GetUser(), RequestTime: timestamppb.Now()}
+	var erased atomic.Int64
+	err := s.eachFeedback(ctx, req.GetUser(), func(ctx context.Context, id string, found *nodev1.FoundFeedback) error {
+		erased.Add(int64(len(found.GetEvents())))
+		return s.eraseFeedback(ctx, id, found)
+	})
+	if err != nil {
+		return nil, err
+	}
+	keys, err := s.conversationKeys(ctx, req.GetUser())
+	for i := 0; err == nil && i < len(keys); i++ {
+		err = s.cfg.Conversations.DeleteEntry(ctx, tenant, keys[i])
+	}
+	if err != nil {
+		return nil, err
+	}
+	issue.Feedback, issue.Conversations = erased.Load(), int64(len(keys))
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_IssueUserReceipt{IssueUserReceipt: issue}}, "")
+	if err != nil {
+		return nil, awaitUpgrade(err)
+	}
+	receipt, err := receiptProto(journal.Receipt{Body: reply.GetReceipt()})
+	return &v1.EraseEndUserResponse{Receipt: receipt}, err
+}
+
+// eachFeedback calls visit, concurrently, for each knowledge base that has feedback of a user.
+func (s erasures) eachFeedback(ctx context.Context, user string, visit func(ctx context.Context, id string, found *nodev1.FoundFeedback) error) error {
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentBases)
+	for list := (&v1.ListKnowledgeBasesRequest{PageSize: 1000}); ; {
+		reply, err := s.AskTenant(groupCtx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_List{List: list}}, "")
+		for _, k := range reply.GetList().GetKnowledgeBases() {
+			id, own := path.Base(k.GetName()), *caller.FromContext(ctx)
+			group.Go(func() error {
+				ctx := caller.WithCall(groupCtx, &own)
+				reply, err := s.askUnkeyed(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_FindFeedback{FindFeedback: &nodev1.FindFeedback{User: user}}})
+				if found := reply.GetFoundFeedback(); len(found.GetEvents()) > 0 {
+					err = visit(ctx, id, found)
+				}
+				if kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+					return nil
+				}
+				return awaitUpgrade(err)
+			})
+		}
+		next := reply.GetList().GetNextPageToken()
+		if next == "" {
+			return cmp.Or(group.Wait(), err)
+		}
+		list = &v1.ListKnowledgeBasesRequest{PageSize: list.GetPageSize(), PageToken: next}
+	}
+}
+
+// eraseFeedback erases feedback from a knowledge base. Its queries leave the list of unanswered questions first, while a
+// retry can still find them.
+func (s erasures) eraseFeedback(ctx context.Context, id string, found *nodev1.FoundFeedback) error {
+	for from := 0; from < len(found.GetEvents()); from += eraseBatch {
+		to, unanswered := min(from+eraseBatch, len(found.GetEvents())), &v1.DeleteUnansweredQuestionsRequest{}
+		for _, f := range found.GetFeedback()[from:to] {
+			if f.GetQuery() != "" {
+				unanswered.Queries = append(unanswered.Queries, f.GetQuery())
+			}
+		}
+		if len(unanswered.GetQueries()) > 0 {
+			if _, err := s.askUnkeyed(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{DeleteUnanswered: unanswered}}); err != nil {
+				return err
+			}
+		}
+		erase := &nodev1.EraseFeedback{Events: found.GetEvents()[from:to]}
+		if _, err := s.askUnkeyed(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EraseFeedback{EraseFeedback: erase}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// askUnkeyed sends one of several operations of a call. It drops the call's idempotency key, which fits only one.
+func (s erasures) askUnkeyed(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	h, err := caller.NewHeader(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	h.Method, h.IdempotencyKey = "", ""
+	return s.AskKnowledgeBaseWith(ctx, id, msg, h)
+}
+
+// awaitUpgrade explains the error of a node that does not know an operation yet.
+func awaitUpgrade(err error) error {
+	if kb.Is(err, kb.ReasonUnknownOperation) {
+		return kb.UpgradeUnfinished()
+	}
+	return err
+}
+
+func (s erasures) conversationKeys(ctx context.Context, user string) ([]string, error) {
+	if s.cfg.Conversations == nil {
+		return nil, nil
+	}
+	return s.cfg.Conversations.ListEntries(ctx, caller.FromContext(ctx).Principal.Tenant, service.ConversationPrefix(user))
+}
+
+func (s erasures) readConversations(ctx context.Context, user string) (out []*v1.StoredConversation, err error) {
+	keys, err := s.conversationKeys(ctx, user)
+	for _, key := range keys {
+		data, err := s.cfg.Conversations.GetEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key)
+		if errors.Is(err, journal.ErrNotFound) { // expired
+			continue
+		}
+		var turns []struct{ Question string }
+		if err = cmp.Or(err, json.Unmarshal(data, &turns)); err != nil {
+			return nil, err
+		}
+		conversation := &v1.StoredConversation{}
+		for _, t := range turns {
+			conversation.Turns = append(conversation.Turns, &v1.Turn{Question: t.Question})
+		}
+		out = append(out, conversation)
+	}
+	return out, err
+}
