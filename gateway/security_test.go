@@ -92,7 +92,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"ListKeys": `{}`, "RotateKey": `{"tenant":"acme"}`, "RotateMasterKey": `{}`, "ReencryptTenant": `{"tenant":"acme"}`,
 		"GetBucket": `{}`, "AdoptBucket": `{}`,
 		"GetErasureReceipt": `{"name":"erasureReceipts/0123456789abcdef0123456789abcdef"}`, "ListErasureReceipts": `{}`,
-		"GetReceiptKey": `{}`, "ListTenantErasures": `{}`,
+		"GetReceiptKey": `{}`, "ListTenantErasures": `{}`, "ExportEndUser": `{"user":"u1"}`, "EraseEndUser": `{"user":"u1"}`,
 	}
 	out := map[string]string{}
 	protoregistry.GlobalFiles.RangeFilesByPackage("granary.v1", func(f protoreflect.FileDescriptor) bool {
@@ -169,7 +169,7 @@ func TestRoles_B1(t *testing.T) {
 		"CreateWebhook": true, "UpdateWebhook": true, "DeleteWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true, "ResendWebhookDeliveries": true,
 		"CreateConnector": true, "UpdateConnector": true, "DeleteConnector": true, "CheckConnector": true, "PreviewConnector": true,
 		"SetAccessRule": true, "GetAccessRule": true, "ListAccessRules": true, "DeleteAccessRule": true, "ExplainAccess": true,
-		"SetGroup": true, "UpdateGroupMembers": true, "ListGroups": true, "ListGroupMembers": true, "DeleteGroup": true,
+		"SetGroup": true, "UpdateGroupMembers": true, "ListGroups": true, "ListGroupMembers": true, "DeleteGroup": true, "ExportEndUser": true, "EraseEndUser": true,
 	}
 	editor := map[string]bool{
 		"CheckKnowledgeBase": true, "CreateKnowledgeBase": true, "UpdateKnowledgeBase": true, "CreateDocument": true, "AppendUpload": true,
