@@ -19,7 +19,7 @@ export GRANARY_MODELS_DIR=/nonexistent
 
 # The quick tests: without clusters, databases, other programs and the race detector.
 if [ "${1:-}" = short ]; then
-	slow='/(deploy/e2e|cmd/granary|cmd/internal/node|storage/(bucket|postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
+	slow='/(deploy/e2e|cmd/granary|cmd/internal/(node|combinations)|storage/(bucket|postgres|redis|sealed|pgtest)|storage/embedded|cluster|cluster/(gossip|transport)|gateway/audit|internal/pipeline/sandbox)$'
 	go test -short -vet=off -p 3 ${TESTFLAGS:-} $(go list ./... | grep -vE "$slow")
 	exit
 fi
@@ -159,7 +159,9 @@ run() { "$@" 2>&1 | tee -a "$log" || failed=1; }
 
 # packages lists those that have tests, in the order given.
 packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "$@" | grep -v /deploy/e2e; }
-flags=(-vet=off -p 3 -parallel 3 -timeout 30m ${TESTFLAGS:-})
+timeout=30m
+[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=2h
+flags=(-vet=off -p 3 -parallel 3 -timeout "$timeout" ${TESTFLAGS:-})
 
 # The driver of key services and the autoscaler are modules of their own.
 run go -C cmd/granary-kms test "${flags[@]}" ./...

@@ -1,0 +1,214 @@
+package combinations
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+)
+
+// route is a request that can return text. Its path and body are templates; see [world.placeholders].
+// A route is skipped while one of its placeholders has no value.
+type route struct {
+	name, path, body string // without a body, the method is GET
+	sampled          bool   // it is built on another route, so each step sends it as one reader only
+	neverHasText     bool   // it returns no marker today, and is here in case it ever does
+}
+
+const (
+	rpc     = "/granary.v1."
+	keyword = `"retrieval": {"mode": "SEARCH_MODE_KEYWORD", "topN": 50}`
+)
+
+var routes = []route{
+	{name: "keyword search", path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "dossier", ` + keyword + `}`},
+	{name: "hybrid search", sampled: true, path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "filed dossier", "explain": true, "neighbours": 1}`},
+	{name: "typo correction", sampled: true, path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "{typo}", ` + keyword + `}`},
+	{name: "point-in-time search", path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "dossier", "asOfRevision": {revision}, ` + keyword + `}`},
+	{name: "suggestions", sampled: true, path: rpc + "SearchService/Suggest", body: `{"knowledgeBase": "{kb}", "query": "qx"}`, neverHasText: true},
+	{name: "answer", sampled: true, path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "dossier"}`},
+	{name: "follow-up", path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "And then?", "previousAnswerId": "{answer}"}`},
+	{name: "list", sampled: true, path: rpc + "DocumentService/ListDocuments", body: `{"parent": "knowledgeBases/{kb}"}`, neverHasText: true},
+	{name: "feedback", path: rpc + "SearchService/ListFeedback", body: `{"knowledgeBase": "{kb}"}`},
+	{name: "export", path: rpc + "ArchiveService/ExportKnowledgeBase", body: `{"name": "knowledgeBases/{kb}", "compression": "COMPRESSION_NONE"}`},
+	{name: "draft preview", path: rpc + "DraftService/PreviewDraft", body: `{"name": "{draft source}"}`},
+	{name: "MCP search", sampled: true, path: "/mcp/{kb}", body: `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "search", "arguments": {"query": "dossier"}}}`},
+	{name: "OpenAI search", sampled: true, path: "/v1/vector_stores/vs_{kb}/search", body: `{"query": "dossier"}`},
+	{name: "Dify retrieval", sampled: true, path: "/dify/retrieval", body: `{"knowledge_id": "{kb}", "query": "dossier", "retrieval_setting": {"top_k": 20, "score_threshold": 0}}`},
+
+	{name: "text", path: rpc + "DocumentService/GetDocumentText", body: `{"name": "{doc}", "version": {version}}`},
+	{name: "download", path: rpc + "DocumentService/DownloadDocument", body: `{"name": "{doc}", "version": {version}}`},
+	{name: "chunks", path: rpc + "DocumentService/ListChunks", body: `{"parent": "{doc}"}`},
+	{name: "MCP fetch", sampled: true, path: "/mcp", body: `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "fetch", "arguments": {"id": "{kb}/{id}"}}}`},
+	{name: "OpenAI content", sampled: true, path: "/v1/vector_stores/vs_{kb}/files/{id}/content"},
+}
+
+// placeholders returns the values that a reader's requests use. Each step draws another text and revision.
+func (w *world) placeholders(r *reader) map[string]string {
+	values := map[string]string{"{kb}": w.kb, "{answer}": r.answer, "{draft source}": "", "{typo}": "", "{revision}": ""}
+	if w.draft != nil {
+		values["{draft source}"] = w.draft.source
+	}
+	if len(w.texts) > 0 {
+		values["{typo}"] = strings.TrimSuffix(pick(w, w.texts...).marker, "k") + "j"
+	}
+	if len(w.revisions) > 0 {
+		values["{revision}"] = fmt.Sprint(pick(w, w.revisions...))
+	}
+	return values
+}
+
+// requests returns a route's paths and bodies for one reader, joined by a line feed.
+func (w *world) requests(rt route, r *reader, values map[string]string, docs []*document) (out []string) {
+	request := rt.path + "\n" + rt.body
+	for name, value := range values {
+		if value == "" && strings.Contains(request, name) {
+			return nil
+		}
+		request = strings.ReplaceAll(request, name, value)
+	}
+	if !strings.Contains(request, "{doc}") && !strings.Contains(request, "{id}") {
+		return []string{request}
+	}
+	for _, d := range docs {
+		hasSecret := d.kind == archive || slices.ContainsFunc(w.textsOf(d), func(t *text) bool { return !t.may(r) })
+		if !hasSecret && w.server.delivered[rt.name] {
+			continue
+		}
+		for _, version := range []int64{0, max(d.version-1, 0), w.versionSample % (d.version + 1)} {
+			next := strings.NewReplacer("{doc}", d.name, "{id}", path.Base(d.name), "{version}", fmt.Sprint(version)).Replace(request)
+			if !slices.Contains(out, next) {
+				out = append(out, next)
+			}
+		}
+	}
+	return out
+}
+
+// checkRoutes sends the routes as every reader. Those of a document go to each that the step changed, and to one more.
+func (w *world) checkRoutes() {
+	sampledReader, docs := pick(w, w.readers...), w.changed
+	if w.versionSample = w.random.Int64(); len(w.docs) > 0 {
+		docs = append(docs, pick(w, w.docs...))
+	}
+	for _, r := range w.readers {
+		values := w.placeholders(r)
+		for _, rt := range routes {
+			if rt.sampled && r != sampledReader || isLeftOut("route "+rt.name) {
+				continue
+			}
+			for _, request := range w.requests(rt, r, values, docs) {
+				path, body, _ := strings.Cut(request, "\n")
+				res := w.send(r, path, body)
+				w.checkResponse(r, rt.name, res)
+				if rt == routes[0] && !w.failingClosed {
+					w.checkComplete(r, res)
+				}
+			}
+		}
+	}
+}
+
+// checkResponse fails if the response, or a prompt that was sent for it, has a marker that the reader may not read.
+func (w *world) checkResponse(r *reader, route string, res response) {
+	for _, got := range [][2]string{{"the LLM of " + r.user, w.server.takePrompts()}, {r.user, string(res.body) + string(unpack(res.data()))}} {
+		for _, marker := range markerPattern.FindAllString(got[1], -1) {
+			w.server.delivered[route] = true
+			if t := w.textOf(marker); !t.may(r) {
+				w.Fatalf("%s gets %s (erased: %t) by the route %q: %s", got[0], marker, t.erased, route, res.request)
+			}
+		}
+	}
+}
+
+// checkComplete fails if a search lacks a current text that the reader must be able to read.
+func (w *world) checkComplete(r *reader, res response) {
+	for _, d := range w.docs {
+		if t := d.current; t != nil && t.must(r) && !res.contains(t.marker) {
+			w.Fatalf("%s does not find %s of the %s %s: %s", r.user, t.marker, d.kind, d.key, res.body)
+		}
+	}
+}
+
+// response is the answer to a request: JSON, or a line of it for each message of a stream.
+type response struct {
+	request string
+	status  int
+	body    []byte
+}
+
+// send makes a request. A refusal is a response like any other.
+func (w *world) send(r *reader, path, body string) response {
+	w.Helper()
+	method := http.MethodPost
+	if body == "" {
+		method = http.MethodGet
+	}
+	req, err := http.NewRequestWithContext(w.Context(), method, w.server.URL+path, strings.NewReader(body))
+	w.check(nil, err)
+	req.Header = http.Header{"Authorization": {"Bearer " + r.token}}
+	if !strings.HasPrefix(path, rpc) {
+		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Accept", "application/json, text/event-stream")
+	}
+	res, err := w.server.http.Do(req)
+	w.check(nil, err)
+	defer res.Body.Close()
+	data, err := io.ReadAll(res.Body)
+	w.check(nil, err)
+	if res.StatusCode >= 500 || res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusTooManyRequests {
+		w.Fatalf("%s: %s %s: %s: %s", r.user, path, body, res.Status, data)
+	}
+	return response{path + " " + body, res.StatusCode, data}
+}
+
+func (r response) contains(text string) bool { return bytes.Contains(r.body, []byte(text)) }
+
+// message has the fields of a stream's messages that the test reads.
+type message struct {
+	Data     []byte
+	AnswerID string
+}
+
+// merged joins the messages of a stream.
+func (r response) merged() (all message) {
+	for d := json.NewDecoder(bytes.NewReader(r.body)); ; {
+		m := message{AnswerID: all.AnswerID}
+		if d.Decode(&m) != nil {
+			return all
+		}
+		all = message{append(all.Data, m.Data...), m.AnswerID}
+	}
+}
+
+func (r response) data() []byte { return r.merged().Data }
+
+// unpack returns data, or the contents of its files if it is a ZIP or tar archive.
+func unpack(data []byte) (out []byte) {
+	add := func(f io.Reader) {
+		content, _ := io.ReadAll(f)
+		out = append(append(out, unpack(content)...), '\n')
+	}
+	for files := tar.NewReader(bytes.NewReader(data)); ; add(files) {
+		if _, err := files.Next(); err != nil {
+			break
+		}
+	}
+	if z, err := zip.NewReader(bytes.NewReader(data), int64(len(data))); err == nil && out == nil {
+		for _, f := range z.File {
+			if content, err := f.Open(); err == nil {
+				add(content)
+			}
+		}
+	}
+	if out == nil {
+		return data
+	}
+	return out
+}

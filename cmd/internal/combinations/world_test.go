@@ -1,0 +1,300 @@
+package combinations
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/net/webdav"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// server is the node that all sequences on one store share, with the services that it calls.
+type server struct {
+	*nodetest.Server
+	authority *auth.Authority
+	http      *http.Client
+	web       string      // serves the share below /dav/, and /missing
+	stalls    atomic.Bool // /missing does not respond
+	share     webdav.FileSystem
+	delivered map[string]bool // routes that have returned a marker
+
+	mu      sync.Mutex
+	prompts strings.Builder // since takePrompts
+}
+
+func startServer(t *testing.T, store string) *server {
+	s := &server{share: webdav.NewMemFS(), delivered: map[string]bool{}, http: &http.Client{Transport: &http.Transport{DisableCompression: true}}}
+	t.Cleanup(s.http.CloseIdleConnections)
+	mux := http.NewServeMux()
+	mux.Handle("/dav/", &webdav.Handler{Prefix: "/dav", FileSystem: s.share, LockSystem: webdav.NewMemLS()})
+	mux.HandleFunc("/missing", func(w http.ResponseWriter, r *http.Request) {
+		if s.stalls.Load() {
+			<-r.Context().Done()
+		}
+		http.NotFound(w, r)
+	})
+	web := httptest.NewServer(mux)
+	t.Cleanup(web.Close)
+	llm := answertest.Start(t, "")
+	llm.SetHandler(s.answer)
+	signingKey, llmKey := filepath.Join(t.TempDir(), "signing-key"), filepath.Join(t.TempDir(), "llm-key")
+	if err := os.WriteFile(llmKey, []byte(answertest.Key), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.web, s.Server = web.URL, nodetest.Start(t, func(c *node.Config) {
+		c.LogLevel, c.Auth.KeyFile = "warn", signingKey
+		c.Fetch.Ports = []uint16{web.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
+		c.Answers = node.AnswersConfig{Provider: "openai", URL: llm.URL, Model: "small", APIKeyFile: llmKey}
+		if store == "postgres" {
+			c.Store, c.Cluster = node.Secret(pg.Database(t)), node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t), Lease: nodetest.Lease}
+		}
+	})
+	var err error
+	if s.authority, err = auth.Open(signingKey); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+var passagePattern = regexp.MustCompile(`dossier (` + markerPattern.String() + `)`)
+
+// answer is an LLM that records its prompt, and repeats the marker of each passage with a citation.
+func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	s.mu.Lock()
+	s.prompts.WriteString(q.Prompt())
+	s.mu.Unlock()
+	if !q.Stream { // rewrites a follow-up question
+		answertest.Whole(w, `["dossier"]`)
+		return
+	}
+	answertest.Begin(w)
+	for i, passage := range passagePattern.FindAllStringSubmatch(q.Prompt(), -1) {
+		answertest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
+	}
+	answertest.End(w)
+}
+
+func (s *server) takePrompts() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.prompts.Reset()
+	return s.prompts.String()
+}
+
+// world is one sequence: a knowledge base in a tenant of its own, and the model of it.
+type world struct {
+	*testing.T
+	model
+	server *server
+	random *rand.Rand
+	steps  []string
+	// stepsWithoutRules delays the first rule, because a knowledge base without rules allows more.
+	stepsWithoutRules int
+
+	tenant, kb    string
+	bases         []base // all that the sequence has had
+	readers       []*reader
+	admin, editor *nodetest.Clients
+	revisions     []int64 // after each step, in this knowledge base
+	folder        string  // in the share
+	hasConnector  bool
+	feedback      []*text // of ada
+	draft         *draft
+	backup        *backup
+
+	versionSample int64          // selects the previous version that the routes of this step ask for
+	changed       []*document    // by the last step
+	failingClosed bool           // a group is missing, so readers may find less than the model says
+	scanned       map[*text]bool // erased texts that checkStore has looked for
+}
+
+// base identifies a knowledge base in the store.
+type base struct{ tenant, id, uid string }
+
+func newWorld(t *testing.T, s *server, seed int) *world {
+	w := &world{T: t, server: s, random: rand.New(rand.NewPCG(uint64(seed), 0)), readers: newReaders(), scanned: map[*text]bool{},
+		tenant: fmt.Sprint("t", seed), kb: "kb"}
+	w.named = &rule{id: "shared", allow: []string{"group:hr"}}
+	w.connect()
+	w.check(w.admin.KBs.CreateKnowledgeBase(w.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(24 * time.Hour)}))
+	w.enter(w.kb)
+	w.setGroup()
+	if seed%3 == 0 {
+		w.stepsWithoutRules = 15
+	}
+	return w
+}
+
+func (w *world) check(_ any, err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+// note adds a detail to the description of the current step.
+func (w *world) note(format string, args ...any) {
+	w.steps[len(w.steps)-1] += "; " + fmt.Sprintf(format, args...)
+}
+
+func (w *world) kbName() string { return "knowledgeBases/" + w.kb }
+
+func (w *world) reader(user string) *reader {
+	return w.readers[slices.IndexFunc(w.readers, func(r *reader) bool { return r.user == user })]
+}
+
+// connect issues access tokens for the tenant, and dials the server's current address.
+func (w *world) connect() {
+	for _, r := range w.readers {
+		if r.role != "" {
+			token, err := w.server.authority.Issue(auth.Grant{Tenant: w.tenant, Subject: r.user, Roles: []string{r.role}})
+			w.check(nil, err)
+			r.token = token.Reveal()
+		}
+	}
+	w.admin, w.editor = nodetest.Dial(w, w.server.URL, w.reader("admin").token), nodetest.Dial(w, w.server.URL, w.reader("editor").token)
+}
+
+// enter continues the sequence in another knowledge base.
+func (w *world) enter(kb string) {
+	res, err := w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb})
+	w.check(nil, err)
+	w.kb, w.revisions, w.draft, w.backup = kb, nil, nil, nil
+	w.bases = append(w.bases, base{w.tenant, kb, res.GetKnowledgeBase().GetUid()})
+	for _, r := range w.readers {
+		if r.role == "" {
+			res, err := w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{Ttl: durationpb.New(time.Hour),
+				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{kb}, User: r.user, Groups: r.groups, Filter: r.filter, CallsPerMinute: 1_000_000}})
+			w.check(nil, err)
+			r.token = res.GetToken()
+		}
+	}
+}
+
+// newText returns a text that belongs to no document yet, and that only the admin may read.
+func (w *world) newText() *text {
+	marker := []byte("qx........k")
+	for i := 2; i < 10; i++ {
+		marker[i] = byte('a' + w.random.IntN(26))
+	}
+	t := &text{marker: string(marker), guard: guard{policy{nobody}, policy{everyone}}}
+	w.texts = append(w.texts, t)
+	return t
+}
+
+func (w *world) textOf(marker string) *text {
+	i := slices.IndexFunc(w.texts, func(t *text) bool { return t.marker == marker })
+	if i < 0 {
+		w.Fatalf("%q is no marker of this sequence", marker)
+	}
+	return w.texts[i]
+}
+
+func (w *world) await(what string, done func() bool) {
+	w.Helper()
+	for end := time.Now().Add(time.Minute); !done(); time.Sleep(2 * time.Millisecond) {
+		if time.Now().After(end) {
+			w.Fatalf("no end of waiting for %s", what)
+		}
+	}
+}
+
+// awaitIdle waits until nothing is being processed, reindexed or erased. A document is counted until its receipt is issued.
+func (w *world) awaitIdle() (k *granaryv1.KnowledgeBase) {
+	w.await("processing", func() bool {
+		res, err := w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb})
+		w.check(nil, err)
+		k = res.GetKnowledgeBase()
+		for state, n := range k.GetDocumentCounts() {
+			if n > 0 && !slices.Contains([]string{"READY", "READY_EMPTY", "FAILED", "CANCELLED"}, state) {
+				return false
+			}
+		}
+		return !slices.ContainsFunc(k.GetGenerations(), func(g *granaryv1.Generation) bool {
+			return g.GetState() == granaryv1.GenerationState_GENERATION_STATE_BUILDING
+		})
+	})
+	return k
+}
+
+// settle waits for the step's work, and reads as the admin which text each document has. It fails if a document is missing.
+func (w *world) settle() {
+	w.revisions = append(w.revisions, w.awaitIdle().GetRevision())
+	list, err := w.admin.Documents.ListDocuments(w.Context(), &granaryv1.ListDocumentsRequest{Parent: w.kbName()})
+	w.check(nil, err)
+	seen := map[*document]bool{}
+	w.changed = nil
+	for _, listed := range list.GetDocuments() {
+		d := w.identify(listed)
+		if d.name != listed.GetName() || d.revision != listed.GetRevision() {
+			w.changed = append(w.changed, d)
+		}
+		d.name, d.version, d.revision, seen[d] = listed.GetName(), listed.GetVersion(), listed.GetRevision(), true
+	}
+	for _, d := range w.docs {
+		if !seen[d] {
+			w.Fatalf("the %s %s is lost", d.kind, d.key)
+		}
+	}
+}
+
+func pick[T any](w *world, from ...T) T { return from[w.random.IntN(len(from))] }
+
+func (w *world) usesRules() bool { return len(w.steps) > w.stepsWithoutRules }
+
+// pickRule returns an inline rule, or the named one, which it creates.
+func (w *world) pickRule() *rule {
+	if w.random.IntN(6) > 0 {
+		return pick(w, inlineRules...)
+	}
+	w.setNamedRule()
+	return w.named
+}
+
+// pickRuleOrNone returns nil in a third of the calls.
+func (w *world) pickRuleOrNone() *rule {
+	if !w.usesRules() || w.random.IntN(3) == 0 {
+		return nil
+	}
+	return w.pickRule()
+}
+
+// identify returns the model's document for a listed one, by its text if it has one, and notes that text.
+func (w *world) identify(listed *granaryv1.Document) *document {
+	if id := path.Base(listed.GetName()); id == archiveID || listed.GetSearchableVersion() == 0 { // such as a failed edition after an import
+		d := cmp.Or(w.find(archive, id), w.find(plain, id))
+		if d == nil {
+			w.Fatalf("%v was erased, or has no text", listed)
+		}
+		d.current = nil
+		return d
+	}
+	res, err := w.admin.Documents.GetDocumentText(w.Context(), &granaryv1.GetDocumentTextRequest{Name: listed.GetName()})
+	w.check(nil, err)
+	t := w.textOf(markerPattern.FindString(res.GetText()))
+	if t.erased || t.doc == nil {
+		w.Fatalf("%s has the text %s, which was erased or refused", listed.GetName(), t.marker)
+	}
+	t.doc.current = t
+	return t.doc
+}
