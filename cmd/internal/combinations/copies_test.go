@@ -103,6 +103,6 @@ func (w *world) restoreBackup() {
 	}
 	w.enter(spec.GetKnowledgeBase())
 	// A connector that the backup had would sync a folder that has changed since.
-	w.refused(w.admin.Connectors.DeleteConnector(w.Context(), &granaryv1.DeleteConnectorRequest{Name: w.kbName() + "/connectors/share"}))
+	w.refused(w.admin.Connectors.DeleteConnector(w.Context(), &granaryv1.DeleteConnectorRequest{Name: w.kbName() + "/connectors/" + spec.GetSourceKnowledgeBase()}))
 	w.forgetConnector()
 }

@@ -186,10 +186,11 @@ func (w *world) removeFile() {
 	w.sync()
 }
 
+// sync runs the connector. Each knowledge base names its own, because a reused id takes over the former connector's documents.
 func (w *world) sync() {
-	name := w.kbName() + "/connectors/share"
+	name := w.kbName() + "/connectors/" + w.kb
 	if !w.hasConnector {
-		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{Parent: w.kbName(), ConnectorId: "share",
+		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{Parent: w.kbName(), ConnectorId: w.kb,
 			Connector: &granaryv1.Connector{Type: "webdav", Settings: map[string]string{"url": w.server.web + "/dav" + w.folder}}}))
 		w.hasConnector = true
 	}
