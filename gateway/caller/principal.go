@@ -113,6 +113,7 @@ func (p Principal) Valid() bool {
 		(!IsReserved(p.Subject) || p.KeyID != "" && p.Subject == keySubject+p.KeyID)
 }
 
+// ValidSubject reports whether s has 1 to 256 bytes, and no control or invisible characters.
 func ValidSubject(s string) bool {
 	if s == "" || len(s) > 256 {
 		return false
