@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/slackexport"
 )
 
 // Limits bound one archive, including the archives in it.
@@ -65,7 +66,7 @@ type Archive struct {
 	source   Source
 	warnings []string
 
-	slackUsers     SlackUsers
+	slackUsers     slackexport.Users
 	slackDirectory string // the path of the users, which has contact details and no messages
 }
 
@@ -73,8 +74,8 @@ type Archive struct {
 func Open(ctx context.Context, s Source) (*Archive, error) {
 	a := &Archive{source: s}
 	w := newWalker(ctx, s, func(m Member) error {
-		if a.slackUsers == nil && path.Base(m.Path) == SlackUsersFile {
-			if a.slackUsers = ReadSlackUsers(m.Body); a.slackUsers != nil {
+		if a.slackUsers == nil && path.Base(m.Path) == slackexport.UsersFile {
+			if a.slackUsers = slackexport.ReadUsers(m.Body); a.slackUsers != nil {
 				a.slackDirectory = m.Path
 			}
 		}
@@ -99,7 +100,7 @@ func (a *Archive) Each(ctx context.Context, visit func(Member) error) error {
 		if m.Path == a.slackDirectory {
 			return nil
 		}
-		if a.slackUsers != nil && IsSlackDay(m.Path) {
+		if a.slackUsers != nil && slackexport.IsDay(m.Path) {
 			if m.Body, err = a.slackUsers.AddNames(m.Body); err != nil {
 				return err
 			}

@@ -18,7 +18,7 @@ import (
 
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
-	"granary.dev/granary/internal/pipeline/unpack"
+	"granary.dev/granary/internal/slackexport"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -32,7 +32,7 @@ type source struct {
 	data []byte // standard input, read before
 	err  error  // why it cannot be added
 
-	slackUsers unpack.SlackUsers // for a file of messages in an extracted Slack export
+	slackUsers slackexport.Users // for a file of messages in an extracted Slack export
 
 	named bool   // the name was chosen, not taken from a path
 	hash  string // of the bytes, where they may be known

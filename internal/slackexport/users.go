@@ -1,4 +1,6 @@
-package unpack
+// Package slackexport resolves the user ids in a Slack export. The server uses it for a zipped export, and the CLI for
+// an extracted one.
+package slackexport
 
 import (
 	"bytes"
@@ -9,23 +11,23 @@ import (
 	"regexp"
 )
 
-// maxSlackBytes is the size of the largest file of a Slack export that is held in memory.
-const maxSlackBytes = 16 << 20
+// maxFileBytes is the size of the largest file of a Slack export that is held in memory.
+const maxFileBytes = 16 << 20
 
 var (
-	slackDay     = regexp.MustCompile(`(^|/)\d{4}-\d\d-\d\d\.json$`)
-	slackMention = regexp.MustCompile(`\\u003[cC]@([UW][A-Z0-9]+)\\u003[eE]|"user_id":"([UW][A-Z0-9]+)"`) // in the output of json.Marshal
+	dayPath        = regexp.MustCompile(`(^|/)\d{4}-\d\d-\d\d\.json$`)
+	mentionPattern = regexp.MustCompile(`\\u003[cC]@([UW][A-Z0-9]+)\\u003[eE]|"user_id":"([UW][A-Z0-9]+)"`) // in the output of json.Marshal
 )
 
-// SlackUsersFile is the name of the user directory of a Slack export.
-const SlackUsersFile = "users.json"
+// UsersFile is the name of the user directory of a Slack export.
+const UsersFile = "users.json"
 
-// SlackUsers maps the user ids of a Slack export to names. The export has a file for each channel and
+// Users maps the user ids of a Slack export to names. The export has a file for each channel and
 // day, whose messages refer to people by id.
-type SlackUsers map[string]string
+type Users map[string]string
 
-// ReadSlackUsers reads a user directory. It returns nil for any other file.
-func ReadSlackUsers(r io.Reader) (s SlackUsers) {
+// ReadUsers reads a user directory. It returns nil for any other file.
+func ReadUsers(r io.Reader) (s Users) {
 	var users []struct {
 		ID      string `json:"id"`
 		Team    string `json:"team_id"`
@@ -34,13 +36,13 @@ func ReadSlackUsers(r io.Reader) (s SlackUsers) {
 			RealName string `json:"real_name"`
 		} `json:"profile"`
 	}
-	if json.NewDecoder(io.LimitReader(r, maxSlackBytes)).Decode(&users) != nil {
+	if json.NewDecoder(io.LimitReader(r, maxFileBytes)).Decode(&users) != nil {
 		return nil
 	}
 	for _, u := range users {
 		if name := []rune(cmp.Or(u.Profile.RealName, u.Name)); u.ID != "" && u.Team != "" {
 			if s == nil {
-				s = SlackUsers{}
+				s = Users{}
 			}
 			s[u.ID] = string(name[:min(len(name), 80)])
 		}
@@ -48,18 +50,18 @@ func ReadSlackUsers(r io.Reader) (s SlackUsers) {
 	return s
 }
 
-// IsSlackDay reports whether a path with slashes is named like the file of a day's messages.
-func IsSlackDay(path string) bool { return slackDay.MatchString(path) }
+// IsDay reports whether a path with slashes is named like the file of a day's messages.
+func IsDay(path string) bool { return dayPath.MatchString(path) }
 
 // AddNames returns a day's messages with the names of their authors and of the people they mention, in the
 // fields that Slack uses for them. Other content is returned unchanged.
-func (s SlackUsers) AddNames(day io.Reader) (io.Reader, error) {
-	data, err := io.ReadAll(io.LimitReader(day, maxSlackBytes))
+func (s Users) AddNames(day io.Reader) (io.Reader, error) {
+	data, err := io.ReadAll(io.LimitReader(day, maxFileBytes))
 	if err != nil {
 		return nil, err
 	}
 	var messages []map[string]json.RawMessage
-	if len(data) == maxSlackBytes || json.Unmarshal(data, &messages) != nil {
+	if len(data) == maxFileBytes || json.Unmarshal(data, &messages) != nil {
 		return io.MultiReader(bytes.NewReader(data), day), nil
 	}
 	for _, message := range messages {
@@ -69,7 +71,7 @@ func (s SlackUsers) AddNames(day io.Reader) (io.Reader, error) {
 	return bytes.NewReader(s.nameMentions(data)), err
 }
 
-func (s SlackUsers) nameAuthor(message map[string]json.RawMessage) {
+func (s Users) nameAuthor(message map[string]json.RawMessage) {
 	var user string
 	if json.Unmarshal(message["user"], &user) == nil && s[user] != "" && message["user_profile"] == nil {
 		message["user_profile"], _ = json.Marshal(map[string]string{"real_name": s[user]}) // strings always encode
@@ -77,9 +79,9 @@ func (s SlackUsers) nameAuthor(message map[string]json.RawMessage) {
 }
 
 // nameMentions adds names to the mentions in all texts, blocks and attachments of encoded messages.
-func (s SlackUsers) nameMentions(data []byte) []byte {
-	return slackMention.ReplaceAllFunc(data, func(mention []byte) []byte {
-		ids := slackMention.FindSubmatch(mention)
+func (s Users) nameMentions(data []byte) []byte {
+	return mentionPattern.ReplaceAllFunc(data, func(mention []byte) []byte {
+		ids := mentionPattern.FindSubmatch(mention)
 		name := s[string(ids[1])+string(ids[2])]
 		quoted, _ := json.Marshal(name) // strings always encode
 		switch {
