@@ -126,7 +126,7 @@ func TestAPanicCostsItsCallAndTheGrainsMemoryOnly(t *testing.T) {
 			if got := strings.Count(logs.String(), "grain panicked"); got != 1 {
 				t.Errorf("the panic was logged %d times: %s", got, logs.String())
 			}
-			if !strings.Contains(logs.String(), "life_test.go") {
+			if !strings.Contains(logs.String(), "lifecycle_test.go") {
 				t.Error("the log has no stack that names the place")
 			}
 		})
