@@ -169,6 +169,10 @@ func (w *world) storeFile(key string, t *text) {
 // moveFile moves a file to the other folder. It keeps its rule.
 func (w *world) moveFile() {
 	d := pick(w, w.ofKind(file)...)
+	if texts := w.textsOf(d); d.current != texts[len(texts)-1] {
+		w.note("skipped") // after a restore the document has other bytes than its file, and the server cannot recognize the move
+		return
+	}
 	to := map[string]string{"in": "out", "out": "in"}[path.Dir(d.key)] + "/" + path.Base(d.key)
 	w.note("%s to %s", d.key, to)
 	w.check(nil, w.server.share.Rename(w.Context(), w.folder+d.key, w.folder+to))
