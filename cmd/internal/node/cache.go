@@ -2,9 +2,14 @@ package node
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
+	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/cache"
+	"granary.dev/granary/internal/domain/journal"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // CacheConfig bounds what a node keeps in memory because it may be asked for again.
@@ -42,4 +47,82 @@ func (n *Node) startCache(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+// dropCache drops what this node has cached.
+func (n *Node) dropCache(r *nodev1.DropCache) *nodev1.CacheDropped {
+	p := journal.CachePattern{Kind: r.GetKind(), Tenant: r.GetTenant(), KnowledgeBase: r.GetKnowledgeBase()}
+	return &nodev1.CacheDropped{Values: int64(n.cache.Drop(p))}
+}
+
+// caches are those of all nodes.
+type caches struct{ n *Node }
+
+var _ operator.Caches = caches{}
+
+// forgetTime bounds how long Redis may take to drop something.
+const forgetTime = 10 * time.Second
+
+// Drop implements operator.Caches. After the first round no node puts anything into Redis that
+// it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
+func (c caches) Drop(ctx context.Context, p journal.CachePattern) (operator.CacheDrop, error) {
+	out := c.round(ctx, p)
+	if c.n.redis == nil || c.n.pause.isPaused() {
+		return out, ctx.Err()
+	}
+	within, cancel := context.WithTimeout(ctx, forgetTime)
+	defer cancel()
+	err := c.n.redis.Forget(within, p)
+	if err != nil {
+		c.n.log.Warn("failed to invalidate the Redis cache", "error", err)
+	}
+	again := c.round(ctx, p)
+	again.Values += out.Values
+	for _, node := range out.Unreachable {
+		if !slices.Contains(again.Unreachable, node) { // it may have put something into Redis meanwhile
+			again.Unreachable = append(again.Unreachable, node)
+		}
+	}
+	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool { return slices.Contains(again.Unreachable, node) })
+	again.Shared, again.SharedUnavailable = true, err != nil
+	return again, ctx.Err()
+}
+
+// round has each node drop what a pattern names.
+func (c caches) round(ctx context.Context, p journal.CachePattern) (out operator.CacheDrop) {
+	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	for _, node := range c.nodes() {
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, describeTime)
+			defer cancel()
+			dropped, err := c.n.cluster.DropCacheOn(ctx, node, what)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				out.Unreachable = append(out.Unreachable, node)
+				return
+			}
+			out.Nodes, out.Values = append(out.Nodes, node), out.Values+dropped.GetValues()
+		})
+	}
+	all.Wait()
+	slices.Sort(out.Nodes)
+	slices.Sort(out.Unreachable)
+	return out
+}
+
+// nodes names those that may have something cached.
+func (c caches) nodes() []string {
+	if !c.n.cfg.shared() {
+		return []string{c.n.cfg.Node}
+	}
+	var out []string
+	for _, node := range (&operators{c.n}).known() {
+		if mayServe(&node) {
+			out = append(out, node.Name)
+		}
+	}
+	return out
 }
