@@ -203,6 +203,14 @@ func (d *Document) settleGuards() {
 	}
 }
 
+// refreshGuards derives the effective rule again if the searchable version has changed, because a token's filter also
+// reads that version's fields. It accepts nil.
+func (d *Document) refreshGuards() {
+	if g := d.guards(); g.Served != nil && g.effective != nil && g.effective.combined.served.Live != d.Live {
+		d.setGuards(g.Rules, g.Served)
+	}
+}
+
 // HoldsMetadata reports whether a scoped token's filter may hide documents whose current metadata it matches.
 func (ac *Access) HoldsMetadata() bool { return ac.state != nil && ac.state.served > 0 }
 

@@ -250,6 +250,7 @@ func (k *KB) applyDeleted(seq int64, at time.Time, id string) error {
 
 // put replaces old with now in all parts. old is nil for a new document, and now for one that is removed.
 func (k *KB) put(old, now *Document) {
+	now.refreshGuards()
 	k.Documents.put(old, now)
 	k.Versions.account(old, now)
 	k.Access.account(old, now)
