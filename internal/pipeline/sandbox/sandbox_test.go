@@ -78,7 +78,7 @@ func misbehave(in parse.Input, jobs int) (*pipeline.Parsed, error) {
 			runtime.Gosched()
 		}
 	case "sleep":
-		select {}
+		time.Sleep(time.Hour) // without cgo, the runtime would end an empty select as a deadlock
 	case "exit":
 		os.Exit(3)
 	case "exit-if-used":
