@@ -378,6 +378,12 @@ func TestAnItemThatAListingMissesKeepsItsDocumentWithCurrentPermissions_K6(t *te
 		if run := c.run(false, false); run.GetDeletedCount() != 1 || len(run.GetNotes()) != 1 || d.fetched != 3 {
 			t.Errorf("%d fetches, %v", d.fetched, run)
 		}
-		c.wantMirror("with a gap in the listing")
+		// The content may have changed with the permissions, so they only narrow the rule until the item is listed.
+		if got := c.mirrored()["missed"]; !strings.HasSuffix(got, " [user:ann][user:bob]") {
+			t.Errorf("with a gap in the listing: %s", got)
+		}
+		d.change(func() { d.unindexed = nil })
+		c.run(false, false)
+		c.wantMirror("after the gap")
 	})
 }

@@ -35,7 +35,7 @@ test("K6: a source is tested, added, synced and deleted, and its failed items ar
 
     await button("Edit: canteen").click();
     await expect(page.getByPlaceholder("Unchanged")).toHaveValue("");
-    await page.getByRole("textbox", { name: "Exclude" }).fill("broken");
+    await page.getByRole("textbox", { name: "Exclude", exact: true }).fill("broken");
     await button("Save").click();
     await button("Sync now: canteen").click();
     await expect(page.getByRole("table", { name: "Runs" })).toContainText("1 unchanged, 1 skipped");
