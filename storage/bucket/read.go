@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3"
@@ -210,4 +211,10 @@ func (r *resumingReader) resume() error {
 	r.ReadCloser = body
 	_, err = io.CopyN(io.Discard, body, r.offset)
 	return err
+}
+
+// SmallBlobs implements journal.SealedStore.
+func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]journal.SmallBlob, error) {
+	blobs, err := s.Inner.SmallBlobs(ctx, tenant, ids)
+	return slices.DeleteFunc(blobs, func(b journal.SmallBlob) bool { return isPointer(b.Data) }), err
 }

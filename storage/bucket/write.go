@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/crashpoint"
+	"granary.dev/granary/storage/internal/smallblob"
 )
 
 // cleanupTimeout bounds the cleanup after a failed upload. The sweep finishes it.
@@ -82,6 +83,24 @@ func (s *Store) CreateSealedBlob(ctx context.Context, tenant string) (journal.Se
 		return w, err
 	}
 	return &blobWriter{SealedBlobWriter: w, s: s, ctx: ctx, tenant: tenant}, nil
+}
+
+// PutSmallBlobs implements journal.SealedStore. It uploads the blobs that are too large for the database one by one.
+func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journal.SmallBlob) error {
+	inDatabase := make([]journal.SmallBlob, 0, len(blobs))
+	for _, b := range blobs {
+		if len(b.Data) <= s.cfg.MinBytes || !s.ReceivesUploads() {
+			inDatabase = append(inDatabase, b)
+			continue
+		}
+		w := &blobWriter{SealedBlobWriter: &smallblob.Buffer{Blob: b}, s: s, ctx: ctx, tenant: tenant}
+		_, _ = w.Write(b.Data) // the commit returns its error
+		if err := w.CommitSealed(ctx, b.Size, b.Note); err != nil {
+			w.Abort()
+			return err
+		}
+	}
+	return s.Inner.PutSmallBlobs(ctx, tenant, inDatabase)
 }
 
 // blobWriter holds a blob in memory until it is too large for the database.

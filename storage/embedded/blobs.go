@@ -25,6 +25,8 @@ import (
 // room for what encryption adds to them.
 const blobInline = 64<<10 + 512
 
+const insertBlob = `INSERT INTO blobs (tenant, id, size, sha256, created, data, note) VALUES (?, ?, ?, ?, ?, ?, ?)`
+
 // CreateBlob implements journal.BlobStore.
 func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error) {
 	w, err := s.createBlob(ctx, tenant, sha256.New())
@@ -161,9 +163,7 @@ func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []b
 	}
 	created := micros(w.s.now())
 	err := w.s.write(ctx, w.tenant, 256+len(data), func(t *txn) error {
-		return t.exec(`
-			INSERT INTO blobs (tenant, id, size, sha256, created, data, note) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)`,
-			w.tenant, w.id, info.Size, info.SHA256, created, data, note)
+		return t.exec(insertBlob, w.tenant, w.id, info.Size, info.SHA256, created, data, note)
 	})
 	if err != nil && w.file != nil && !errors.Is(err, journal.ErrInDoubt) {
 		w.s.removeFile(w.tenant, w.id)

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -129,7 +130,7 @@ func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error 
 	} else if err := p.stillMine(t); err != nil {
 		return err
 	}
-	if err := p.insert(t, chunks); err != nil {
+	if err := (&chunkInserter{t: t, scope: a.Scope}).insert(p.number, p.gen, chunks); err != nil {
 		return err
 	}
 	p.begun = true // last: a part that fails is rolled back, and the put ends with it
@@ -146,27 +147,37 @@ func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error 
 		a.Tenant, a.UID, a.ID, a.Document, a.Version, p.gen, pending)
 }
 
-func (p *chunkPut) insert(t *txn, chunks []journal.Chunk) error {
-	scope, err := scopeNumber(t, p.attempt.Scope)
-	if err != nil {
-		return err
+// chunkInserter inserts the chunk rows of one operation. It looks the numbers of scope and model up only when they change.
+type chunkInserter struct {
+	t                        *txn
+	scope                    journal.Scope
+	model                    string
+	known                    bool
+	scopeNumber, modelNumber int64
+}
+
+func (w *chunkInserter) useModel(model string) (err error) {
+	if w.known && model == w.model {
+		return nil
 	}
-	var model int64
-	for i, c := range chunks {
-		if i == 0 || c.Model != chunks[i-1].Model {
-			if model, err = modelNumber(t, c.Model); err != nil {
-				return err
-			}
-		}
+	if w.scopeNumber, err = scopeNumber(w.t, w.scope); err == nil {
+		w.modelNumber, err = modelNumber(w.t, model)
+	}
+	w.model, w.known = model, err == nil
+	return err
+}
+
+func (w *chunkInserter) insert(attempt, gen int64, chunks []journal.Chunk) error {
+	for _, c := range chunks {
 		headings, err := packHeadings(c.Headings)
-		if err != nil {
+		if err := cmp.Or(err, w.useModel(c.Model)); err != nil {
 			return err
 		}
-		err = t.exec(`
+		err = w.t.exec(`
 			INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at,
 			                    page, kind, language, headings, text, layout)
 			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-			p.attempt.Tenant, scope, p.number, p.gen, c.Ordinal, shortHash(c.Hash), model, c.Start, c.End,
+			w.scope.Tenant, w.scopeNumber, attempt, gen, c.Ordinal, shortHash(c.Hash), w.modelNumber, c.Start, c.End,
 			c.Page, int64(c.Kind), c.Language, headings, c.Text, c.Layout)
 		if err != nil {
 			return err

@@ -49,9 +49,13 @@ func (s *Store) CreateBlob(ctx context.Context, tenant string) (journal.BlobWrit
 	if err != nil {
 		return nil, err
 	}
+	return s.newBlobWriter(ctx, k, tenant, w), nil
+}
+
+func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w journal.SealedBlobWriter) *blobWriter {
 	// Frames are sealed whatever becomes of ctx: who gives up calls Abort.
 	return &blobWriter{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, to: w, thing: blobPlace(tenant, w.ID()), hash: sha256.New(),
-		primary: k.primary, began: time.Now(), inBlocks: s.newest()}, nil
+		primary: k.primary, began: time.Now(), inBlocks: s.newest()}
 }
 
 // blobWriter seals a frame whenever it knows that it is not the last.
@@ -123,7 +127,7 @@ func (w *blobWriter) fill(p []byte) error {
 // reserve makes room for size bytes, by doubling, and never for more than a frame.
 func (w *blobWriter) reserve(size int) {
 	if size > cap(w.plain) {
-		grown := make([]byte, len(w.plain), min(frameSize, max(size, 2*cap(w.plain), 4096)))
+		grown := make([]byte, len(w.plain), min(frameSize, max(size, 2*cap(w.plain))))
 		copy(grown, w.plain)
 		w.plain = grown
 	}

@@ -20,20 +20,28 @@ func chunkPlace(s journal.Scope, attempt string, ordinal int) []byte {
 
 // PutChunks implements journal.ChunkStore.
 func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
-	sc := a.Scope
-	a.Scope = storedScope(sc)
-	if len(chunks) == 0 || a.Tenant == "" {
-		return s.Inner.PutChunks(ctx, f, a, chunks)
-	}
-	k, err := s.keysOf(ctx, a.Tenant)
+	chunks, err := s.sealChunks(ctx, a.Scope, a.ID, chunks)
 	if err != nil {
 		return err
 	}
-	out := make([]journal.Chunk, 0, len(chunks))
+	a.Scope = storedScope(a.Scope)
+	return s.Inner.PutChunks(ctx, f, a, chunks)
+}
+
+// sealChunks returns the chunks of an attempt as they are stored.
+func (s *Store) sealChunks(ctx context.Context, sc journal.Scope, attempt string, chunks []journal.Chunk) ([]journal.Chunk, error) {
+	if len(chunks) == 0 || sc.Tenant == "" {
+		return chunks, nil
+	}
+	k, err := s.keysOf(ctx, sc.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	stored, out := storedScope(sc), make([]journal.Chunk, 0, len(chunks))
 	for len(out) < len(chunks) {
 		rest := chunks[len(out):]
 		var body []byte
-		at, together := chunkPlace(a.Scope, a.ID, rest[0].Ordinal), blockAt(rest)
+		at, together := chunkPlace(stored, attempt, rest[0].Ordinal), blockAt(rest)
 		if together != nil && s.writesBlocks(sc) {
 			body, err = s.sealBlock(k, together, at)
 		} else {
@@ -41,7 +49,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 			body, err = s.sealChunk(k, rest[0], at)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, c := range together {
 			c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(sc, c.Hash)
@@ -51,7 +59,7 @@ func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attemp
 			out, body = append(out, c), nil
 		}
 	}
-	return s.Inner.PutChunks(ctx, f, a, out)
+	return out, nil
 }
 
 // sealChunk seals a chunk, where it may in the short form: the bytes of its hash, and the rest

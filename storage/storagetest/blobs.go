@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -21,6 +22,7 @@ func blobSizes() []int { return []int{0, 1, 1000, 64<<10 - 1, 64 << 10, 64<<10 +
 func blobPromises() []promise {
 	return []promise{
 		{"C3_BlobsOfEverySizeComeBack", blobsComeBack},
+		{"N5_BlobsAreWrittenAndReadInBatches", blobBatches},
 		{"C3_AbortedBlobLeavesNothing", blobAborted},
 		{"C3_DeletedBlobIsGoneAndOpenReadersFinish", blobDeleted},
 		{"I3_PurgeTakesDeletedBlobsFromOpenReaders", blobsPurged},
@@ -273,5 +275,35 @@ func blobIsolation(t *testing.T, s *suite) {
 			wantErr(t, "a path as an id", err, journal.ErrNotFound)
 			must(t, s.Blobs.DeleteBlob(s.ctx, "acme", path))
 		}
+	}
+}
+
+func blobBatches(t *testing.T, s *suite) {
+	var contents [][]byte
+	for _, n := range []int{0, 1, 1000, journal.MaxSmallBlob, journal.MaxSmallBlob + 1, 2} {
+		contents = append(contents, noise(uint64(n), n))
+	}
+	infos, err := s.Blobs.PutBlobs(s.ctx, "acme", contents)
+	must(t, err)
+	var ids []string
+	for i, info := range infos {
+		r, opened, err := s.Blobs.OpenBlob(s.ctx, "acme", info.ID)
+		must(t, err)
+		got, err := io.ReadAll(r)
+		must(t, errors.Join(err, r.Close()))
+		if ids = append(ids, info.ID); opened != info || !bytes.Equal(got, contents[i]) {
+			t.Fatalf("blob %d: stored %+v, opened %+v", i, info, opened)
+		}
+	}
+	must(t, s.Blobs.DeleteBlob(s.ctx, "acme", ids[5]))
+	read, err := s.Blobs.ReadBlobs(s.ctx, "acme", ids)
+	must(t, err)
+	for i, id := range ids {
+		if got, ok := read[id]; ok && (i > 3 || !bytes.Equal(got, contents[i])) || !ok && i < 2 { // a bucket may have the others
+			t.Errorf("blob %d: found %v, with %d bytes", i, ok, len(got))
+		}
+	}
+	if foreign, err := s.Blobs.ReadBlobs(s.ctx, "other", ids); err != nil || len(foreign) > 0 {
+		t.Errorf("another tenant read %d blobs: %v", len(foreign), err)
 	}
 }

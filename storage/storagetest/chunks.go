@@ -34,6 +34,7 @@ func chunksOf(n int) []journal.Chunk {
 func chunkPromises() []promise {
 	return []promise{
 		{"C4_ChunksComeBackAsTheyWere", chunksComeBack},
+		{"N5_AttemptsAreAddedInBatches", attemptBatches},
 		{"C4_PutReplacesWhatTheAttemptHad", chunksReplaced},
 		{"C4_ThousandsOfChunksArePagedInOrder", chunksPaged},
 		{"C5_ChunksAreReadByReference", chunksByRef},
@@ -199,4 +200,28 @@ func malformedChunks(t *testing.T, s *suite) {
 		t.Fatal("windows of different dimensions were accepted")
 	}
 	s.wantChunks(t, sc, "a1", nil)
+}
+
+func attemptBatches(t *testing.T, s *suite) {
+	sc := scope("acme", "uid")
+	stale, _, err := s.Journal.Acquire(s.ctx, grain("acme", "batches"), journal.Claim{Node: "n1"})
+	must(t, err)
+	f, _, err := s.Journal.Acquire(s.ctx, stale.Identity, journal.Claim{Node: "n1"})
+	must(t, err)
+	var batch []journal.AttemptChunks
+	for i := range 5 {
+		batch = append(batch, journal.AttemptChunks{ID: fmt.Sprint("a", i), Document: fmt.Sprint("d", i), Version: 2, Chunks: chunksOf(i + 1)})
+	}
+	wantErr(t, "a previous owner's batch", s.Chunks.AddAttempts(s.ctx, stale, sc, batch), journal.ErrFenced)
+	must(t, s.Chunks.AddAttempts(s.ctx, f, sc, batch))
+	listed, err := s.Chunks.AttemptsOf(s.ctx, sc)
+	must(t, err)
+	for _, a := range batch {
+		if got := s.chunks(t, sc, a.ID); !reflect.DeepEqual(got, a.Chunks) || !slices.Contains(listed, a.In(sc)) {
+			t.Errorf("attempt %s: chunks %+v, attempts %+v", a.ID, got, listed)
+		}
+	}
+	if n, err := s.Chunks.DeleteAttempts(s.ctx, sc, []string{"a2"}); err != nil || n != 3 || len(s.chunks(t, sc, "a3")) != 4 {
+		t.Errorf("deleted %d chunks of one attempt: %v", n, err)
+	}
 }

@@ -12,6 +12,15 @@ type BlobInfo struct {
 	SHA256 string // hex
 }
 
+// MaxSmallBlob is the size up to which blobs are written and read in batches, in bytes.
+const MaxSmallBlob = 64 << 10
+
+// SmallBlob is a blob of up to [MaxSmallBlob] bytes as it is stored. It has either a note or a checksum.
+type SmallBlob struct {
+	BlobInfo
+	Note, Data []byte
+}
+
 // BlobWriter receives a blob's bytes. Exactly one of Commit and Abort ends it;
 // Abort after Commit does nothing, so that it can be deferred.
 type BlobWriter interface {
@@ -28,6 +37,11 @@ type BlobStore interface {
 	CreateBlob(ctx context.Context, tenant string) (BlobWriter, error)
 	// OpenBlob opens a committed blob of the tenant, or returns ErrNotFound.
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, BlobInfo, error)
+	// PutBlobs stores many blobs with few commits, and describes them in order. After an error, some may exist unclaimed.
+	PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]BlobInfo, error)
+	// ReadBlobs reads many blobs in one query, by id. It omits those that are missing, damaged, in a bucket, or
+	// larger than [MaxSmallBlob]; use OpenBlob for them.
+	ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error)
 	// DeleteBlob deletes a blob. Unknown ids are ignored. Open readers can finish, so the bytes may
 	// remain until [Store.PurgeDeleted] or garbage collection removes them.
 	DeleteBlob(ctx context.Context, tenant, id string) error
@@ -67,6 +81,18 @@ type Chunk struct {
 	Model    string // id of the embedding model; "" until embedded
 }
 
+// AttemptChunks is an [Attempt] without its scope, and its chunks.
+type AttemptChunks struct {
+	ID, Document string
+	Version      int64
+	Chunks       []Chunk
+}
+
+// In returns the attempt within a scope.
+func (a AttemptChunks) In(s Scope) Attempt {
+	return Attempt{Scope: s, Document: a.Document, Version: a.Version, ID: a.ID}
+}
+
 // ChunkRef names one chunk of an attempt.
 type ChunkRef struct {
 	Attempt string
@@ -89,6 +115,8 @@ type ChunkStore interface {
 	// PutChunks replaces all chunks of an attempt. f is the knowledge base's fence. If it is
 	// stale, PutChunks returns ErrFenced and leaves no rows.
 	PutChunks(ctx context.Context, f Fence, a Attempt, chunks []Chunk) error
+	// AddAttempts is PutChunks for many small attempts that were never stored. After an error, each is complete or absent.
+	AddAttempts(ctx context.Context, f Fence, s Scope, attempts []AttemptChunks) error
 	// Chunks reads an attempt's chunks with Ordinal > after, in order, up to limit.
 	Chunks(ctx context.Context, s Scope, attempt string, after, limit int) ([]Chunk, error)
 	// ChunksByRef reads the referenced chunks. Unknown references are omitted from the map.

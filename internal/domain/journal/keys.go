@@ -80,6 +80,10 @@ type SealedStore interface {
 	// OpenSealedBlob returns the bytes as stored. note is nil for an unencrypted blob; in that
 	// case info is complete and the checksum is verified as usual.
 	OpenSealedBlob(ctx context.Context, tenant, id string) (body io.ReadCloser, info BlobInfo, note []byte, err error)
+	// PutSmallBlobs stores blobs under the ids that the caller gave them.
+	PutSmallBlobs(ctx context.Context, tenant string, blobs []SmallBlob) error
+	// SmallBlobs returns those of the blobs that are small and in the database, as stored.
+	SmallBlobs(ctx context.Context, tenant string, ids []string) ([]SmallBlob, error)
 }
 
 // SealedRow is a row with an encrypted value.

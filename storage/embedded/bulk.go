@@ -1,0 +1,109 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/smallblob"
+)
+
+// writeInParts calls insert for consecutive parts of items, each in an operation of bounded size.
+func writeInParts[T any](ctx context.Context, s *Store, tenant string, items []T, size func(T) int, insert func(*txn, []T) error) error {
+	if err := s.mayGrow(); err != nil {
+		return err
+	}
+	for len(items) > 0 {
+		n, cost := 0, 0
+		for ; n < len(items) && cost < partBytes; n++ {
+			cost += 256 + size(items[n])
+		}
+		part := items[:n]
+		if err := s.write(ctx, tenant, cost, func(t *txn) error { return insert(t, part) }); err != nil {
+			return err
+		}
+		items = items[n:]
+	}
+	return nil
+}
+
+// PutBlobs implements journal.BlobStore.
+func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error) {
+	return smallblob.Put(ctx, s, tenant, contents, smallblob.Plain)
+}
+
+// ReadBlobs implements journal.BlobStore.
+func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
+	return smallblob.Read(ctx, s, tenant, ids)
+}
+
+// PutSmallBlobs implements journal.SealedStore.
+func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journal.SmallBlob) error {
+	if err := checkKeys("tenant", tenant); err != nil {
+		return err
+	}
+	created, size := micros(s.now()), func(b journal.SmallBlob) int { return len(b.Data) }
+	return writeInParts(ctx, s, tenant, blobs, size, func(t *txn, part []journal.SmallBlob) error {
+		for _, b := range part {
+			if err := t.exec(insertBlob, tenant, b.ID, b.Size, b.SHA256, created, blob(b.Data), b.Note); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// SmallBlobs implements journal.SealedStore.
+func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (out []journal.SmallBlob, err error) {
+	list, err := json.Marshal(ids)
+	if err := cmp.Or(err, checkKeys("tenant", tenant)); err != nil {
+		return nil, err
+	}
+	err = s.read.few(ctx, `
+		SELECT b.id, b.size, b.sha256, b.data, b.note FROM json_each(?2) j
+		CROSS JOIN blobs b ON b.tenant = ?1 AND b.id = j.value WHERE b.size <= ?3 AND b.data IS NOT NULL`,
+		[]any{tenant, string(list), journal.MaxSmallBlob}, func(rows *sql.Rows) error {
+			var b journal.SmallBlob
+			err := rows.Scan(&b.ID, &b.Size, &b.SHA256, &b.Data, &b.Note)
+			out = append(out, b)
+			return classify(err)
+		})
+	return out, err
+}
+
+// AddAttempts implements journal.ChunkStore.
+func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) error {
+	err := checkWriter(f, sc)
+	for _, a := range attempts {
+		err = cmp.Or(err, checkAttempt(a.In(sc), a.Chunks))
+	}
+	if err != nil {
+		return err
+	}
+	size := func(a journal.AttemptChunks) (n int) {
+		for _, c := range a.Chunks {
+			n += len(c.Text)
+		}
+		return n
+	}
+	return writeInParts(ctx, s, sc.Tenant, attempts, size, func(t *txn, part []journal.AttemptChunks) error {
+		if err := checkFence(t, f); err != nil {
+			return err
+		}
+		w := chunkInserter{t: t, scope: sc}
+		for _, a := range part {
+			gen := s.newGen()
+			err := t.exec(`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?, ?, ?, ?, ?, ?, 0, ?)`,
+				sc.Tenant, sc.UID, a.ID, a.Document, a.Version, gen, gen)
+			if err == nil {
+				err = w.insert(gen, gen, a.Chunks)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

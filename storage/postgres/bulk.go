@@ -1,0 +1,90 @@
+package postgres
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/smallblob"
+)
+
+// PutBlobs implements journal.BlobStore.
+func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error) {
+	return smallblob.Put(ctx, s, tenant, contents, smallblob.Plain)
+}
+
+// ReadBlobs implements journal.BlobStore.
+func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
+	return smallblob.Read(ctx, s, tenant, ids)
+}
+
+// PutSmallBlobs implements journal.SealedStore.
+func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journal.SmallBlob) error {
+	if err := checkKeys("tenant", tenant); err != nil {
+		return err
+	}
+	for part := range slices.Chunk(blobs, partRows) {
+		err := s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
+			_, err := q.Exec(ctx, `WITH b AS (
+				INSERT INTO blobs (tenant, ready, parts, id, size, sha256, note)
+				SELECT $1, true, 1, b.* FROM unnest($2::text[], $3::bigint[], $4::text[], $5::bytea[]) AS b)
+				INSERT INTO blob_parts (tenant, part, id, data) SELECT $1, 0, p.* FROM unnest($2::text[], $6::bytea[]) AS p`, tenant,
+				column(part, func(b *journal.SmallBlob) string { return b.ID }),
+				column(part, func(b *journal.SmallBlob) int64 { return b.Size }),
+				column(part, func(b *journal.SmallBlob) string { return b.SHA256 }),
+				column(part, func(b *journal.SmallBlob) []byte { return b.Note }),
+				column(part, func(b *journal.SmallBlob) []byte { return blob(b.Data) }))
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SmallBlobs implements journal.SealedStore.
+func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]journal.SmallBlob, error) {
+	if err := checkKeys("tenant", tenant); err != nil {
+		return nil, err
+	}
+	return collect(ctx, s.bulk.of(tenant), `
+		SELECT i.id, b.size, b.sha256, b.note, p.data FROM unnest($2::text[]) AS i (id),
+		LATERAL (SELECT size, sha256, note FROM blobs
+			WHERE tenant = $1 AND id = i.id AND (ready AND NOT deleted AND parts = 1 AND size <= $3) IS TRUE LIMIT 1) AS b,
+		LATERAL (SELECT data FROM blob_parts WHERE tenant = $1 AND id = i.id AND part = 0 LIMIT 1) AS p`,
+		[]any{tenant, ids, journal.MaxSmallBlob}, func(r pgx.CollectableRow) (b journal.SmallBlob, err error) {
+			err = r.Scan(&b.ID, &b.Size, &b.SHA256, &b.Note, &b.Data)
+			return b, err
+		})
+}
+
+// AddAttempts implements journal.ChunkStore, in one statement.
+func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) error {
+	var rows []chunkRow
+	var owners []string // the attempt of each row
+	for _, a := range attempts {
+		more, err := checkAttempt(f, a.In(sc), a.Chunks)
+		if err != nil {
+			return err
+		}
+		for _, row := range more {
+			rows, owners = append(rows, row), append(owners, a.ID)
+		}
+	}
+	args := guardArgs(f, sc, false, sc.UID,
+		column(attempts, func(a *journal.AttemptChunks) string { return a.ID }),
+		column(attempts, func(a *journal.AttemptChunks) string { return a.Document }),
+		column(attempts, func(a *journal.AttemptChunks) int64 { return a.Version }), owners)
+	return s.bulk.of(sc.Tenant).write(ctx, func(ctx context.Context, q querier) error {
+		_, err := q.Exec(ctx, `WITH guard AS MATERIALIZED (SELECT `+guard+`), a AS (
+			INSERT INTO attempts (tenant, uid, attempt, document, version)
+			SELECT $3, $8, a.* FROM guard, unnest($9::text[], $10::text[], $11::bigint[]) AS a)
+			INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
+			SELECT $3, $8, c.* FROM guard, unnest($12::text[], $13::bigint[], $14::text[], $15::text[], $16::bigint[], $17::bigint[], $18::bigint[],
+				$19::smallint[], $20::text[], $21::text[], $22::bytea[], $23::text[]) AS c`, append(args, chunkColumnsOf(rows)...)...)
+		return err
+	})
+}

@@ -1,0 +1,64 @@
+package sealed
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"slices"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/smallblob"
+)
+
+// PutBlobs implements journal.BlobStore.
+func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error) {
+	if tenant == "" {
+		return s.Inner.PutBlobs(ctx, tenant, contents)
+	}
+	k, err := s.keysOf(ctx, tenant)
+	if err != nil {
+		return nil, err
+	}
+	return smallblob.Put(ctx, s, tenant, contents, func(to *smallblob.Buffer, content []byte) (journal.BlobInfo, error) {
+		w := s.newBlobWriter(ctx, k, tenant, to)
+		if _, err := w.Write(content); err != nil {
+			return journal.BlobInfo{}, err
+		}
+		return w.Commit(ctx)
+	})
+}
+
+// ReadBlobs implements journal.BlobStore.
+func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
+	blobs, err := s.SmallBlobs(ctx, tenant, ids)
+	out := make(map[string][]byte, len(blobs))
+	for _, b := range blobs {
+		if data, err := s.openSmall(ctx, tenant, b); err == nil {
+			out[b.ID] = data
+		}
+	}
+	return out, err
+}
+
+func (s *Store) openSmall(ctx context.Context, tenant string, b journal.SmallBlob) ([]byte, error) {
+	note, err := s.blobInfo(ctx, tenant, b.ID, b.Note)
+	if err != nil {
+		return nil, err
+	}
+	r := &blobReader{frameReader: frameReader{s: s, ctx: ctx, tenant: tenant, thing: blobPlace(tenant, b.ID), src: bytes.NewReader(b.Data), left: frames(note.framed)}}
+	if note.inBlocks {
+		return io.ReadAll(&blockReader{blobReader: r, codec: s.codec})
+	}
+	return io.ReadAll(r)
+}
+
+// AddAttempts implements journal.ChunkStore.
+func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) (err error) {
+	attempts = slices.Clone(attempts)
+	for i, a := range attempts {
+		if attempts[i].Chunks, err = s.sealChunks(ctx, sc, a.ID, a.Chunks); err != nil {
+			return err
+		}
+	}
+	return s.Inner.AddAttempts(ctx, f, storedScope(sc), attempts)
+}
