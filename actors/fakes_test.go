@@ -24,6 +24,10 @@ func (c *chunks) PutChunks(ctx context.Context, f journal.Fence, a journal.Attem
 	return c.f.run(op{ctx: ctx, name: "PutChunks", grain: f.Identity}, func() error { return c.ChunkStore.PutChunks(ctx, f, a, rows) })
 }
 
+func (c *chunks) AddAttempts(ctx context.Context, f journal.Fence, s journal.Scope, list []journal.AttemptChunks) error {
+	return c.f.run(op{ctx: ctx, name: "AddAttempts", grain: f.Identity}, func() error { return c.ChunkStore.AddAttempts(ctx, f, s, list) })
+}
+
 func (c *chunks) Chunks(ctx context.Context, s journal.Scope, attempt string, after, limit int) (out []journal.Chunk, err error) {
 	err = c.f.run(op{ctx: ctx, name: "Chunks"}, func() (e error) { out, e = c.ChunkStore.Chunks(ctx, s, attempt, after, limit); return e })
 	return out, err

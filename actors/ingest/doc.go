@@ -6,6 +6,8 @@
 //
 // The run of an archive stores its files and sends them in [MembersReport]s, instead of chunks.
 //
+// A [Batch] does the same for many small documents at once.
+//
 // A [Build] reindexes a document for another generation. [Job.Forecast] predicts processing time from
 // a cost model that the node's runs feed.
 //

@@ -140,22 +140,23 @@ func (j *Job) buildSegment(content kb.Content, rows []journal.Chunk, e []pipelin
 // embedBatch fills out with the embeddings of one batch. It reuses stored vectors, and embeds and stores
 // the rest. It returns the inputs that it had to embed.
 func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
-	model := j.Model.Name()
-	hashes := make([]string, len(rows))
-	for i, r := range rows {
-		hashes[i] = r.Hash
-	}
+	return j.embedRows(ctx, rows, out, func(int) string { return title })
+}
+
+// embedRows is embedBatch for the chunks of any documents. titleOf returns the title that belongs to a row.
+func (j *Job) embedRows(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, titleOf func(int) string) (in []embed.Input, err error) {
+	model, hashes := j.Model.Name(), storeio.Hashes(rows)
 	known, err := j.Pipeline.Chunks.VectorsByHash(ctx, j.Scope, model, hashes)
 	if err != nil {
 		return nil, err
 	}
 	var missing []string
 	queued := make(map[string]bool)
-	for _, r := range rows {
+	for i, r := range rows {
 		if _, ok := known[r.Hash]; !ok && !queued[r.Hash] {
 			queued[r.Hash] = true
 			missing = append(missing, r.Hash)
-			c := storeio.PipelineChunk(r)
+			c, title := storeio.PipelineChunk(r), titleOf(i)
 			in = append(in, embed.Input{Text: chunk.EmbedText(c, title), Language: r.Language, Context: chunk.Context(c, title)})
 		}
 	}
@@ -177,8 +178,10 @@ func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeli
 
 // embedAndStore embeds texts and stores the vectors, even if only part of the batch succeeded.
 func (j *Job) embedAndStore(ctx context.Context, model string, in []embed.Input, hashes []string) ([]journal.Vectors, error) {
-	if err := j.awaitRateLimit(ctx); err != nil {
-		return nil, err
+	for range slices.Chunk(in, EmbedBatch) {
+		if err := j.awaitRateLimit(ctx); err != nil {
+			return nil, err
+		}
 	}
 	got, embedErr := j.embedWithSlot(ctx, in)
 	computed := make([]journal.Vectors, len(got))

@@ -33,19 +33,19 @@ const maxReparse = 20 * time.Second
 
 // MeasureParse parses and chunks a source as a run does, and returns what that costs on a dedicated CPU.
 func (j *Job) MeasureParse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, time.Duration, error) {
-	release, err := j.acquireSlot(ctx, j.Pipeline.Slots, sched.Work{Stage: sched.StageParse, Bytes: source.Size})
+	held, err := j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size})
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	defer release()
+	defer held.release()
 	w := j.Pipeline.costs.newStopwatch()
 	w.start()
 	defer w.stop()
-	parsed, chunks, err := j.parseAndChunk(ctx, source)
+	parsed, chunks, err := j.parseAndChunk(ctx, source, held.yield)
 	took := w.takeSample()
 	if err == nil && !j.Pipeline.costs.touchParser(parsed.MediaType) && took.wall < maxReparse {
 		// Warm-up may dominate the first parse, and the document's run will find the parser warm.
-		_, _, _ = j.parseAndChunk(ctx, source) // only the time matters
+		_, _, _ = j.parseAndChunk(ctx, source, held.yield) // only the time matters
 		took = w.takeSample()
 	}
 	return parsed, chunks, took.cost(j.Pipeline.parallelism()), err

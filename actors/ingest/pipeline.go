@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"io"
+	"sync"
 	"time"
 
 	"granary.dev/granary/actors/internal/storeio"
@@ -22,6 +23,8 @@ type ParseRequest struct {
 	MediaType string // declared type; may be empty
 	Body      io.Reader
 	Size      int64 // in bytes
+	// Yield wraps a wait for a parser, so that the caller can free its processing slot meanwhile. It may be nil.
+	Yield func(wait func() error) error
 }
 
 // Parser turns a source into text with structure. Errors are *pipeline.Error.
@@ -58,12 +61,15 @@ type Meters interface {
 type BlobStore interface {
 	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
+	ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error)
 	DeleteBlob(ctx context.Context, tenant, id string) error
 }
 
 // ChunkStore is the part of [journal.ChunkStore] that runs use.
 type ChunkStore interface {
 	storeio.ChunkLister
+	storeio.ChunkFinder
+	AddAttempts(ctx context.Context, f journal.Fence, s journal.Scope, attempts []journal.AttemptChunks) error
 	PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error
 	CountChunks(ctx context.Context, s journal.Scope, attempt, model string) (chunks, embedded int, err error)
 	PutVectors(ctx context.Context, f journal.Fence, s journal.Scope, model string, v []journal.Vectors) error
@@ -97,6 +103,8 @@ type Pipeline struct {
 	Config
 	Runs  *Runs
 	costs *costModel
+
+	batchSizes sync.Map // by model; see [Pipeline.ChunksPerBatch]
 }
 
 // NewPipeline returns the pipeline of a node.

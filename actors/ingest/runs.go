@@ -17,9 +17,9 @@ type Runs struct {
 }
 
 type activeRun struct {
-	scope   journal.Scope
-	attempt string
-	ended   chan struct{}
+	scope    journal.Scope
+	attempts []string
+	ended    chan struct{}
 }
 
 func newRuns() *Runs {
@@ -29,9 +29,9 @@ func newRuns() *Runs {
 // AnyAttempt registers a writer that may write external vectors of any committed attempt of its knowledge base.
 const AnyAttempt = "*"
 
-// Begin registers a writer for an attempt. Call end when it can no longer write. end is idempotent.
-func (r *Runs) Begin(s journal.Scope, attempt string) (end func()) {
-	l := &activeRun{scope: s, attempt: attempt, ended: make(chan struct{})}
+// Begin registers a writer for some attempts. Call end when it can no longer write. end is idempotent.
+func (r *Runs) Begin(s journal.Scope, attempts ...string) (end func()) {
+	l := &activeRun{scope: s, attempts: attempts, ended: make(chan struct{})}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.active[l] = struct{}{}
@@ -72,13 +72,15 @@ func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 // MatchAttempts matches the runs of these attempts.
 func MatchAttempts(s journal.Scope, attempts []string) func(*activeRun) bool {
 	return func(l *activeRun) bool {
-		return l.scope == s && (l.attempt == AnyAttempt && len(attempts) > 0 || slices.Contains(attempts, l.attempt))
+		return l.scope == s && len(attempts) > 0 && slices.ContainsFunc(l.attempts, func(a string) bool { return a == AnyAttempt || slices.Contains(attempts, a) })
 	}
 }
 
 // MatchOtherAttempts matches the runs of a knowledge base except those of these attempts and of [AnyAttempt].
 func MatchOtherAttempts(s journal.Scope, except map[string]bool) func(*activeRun) bool {
-	return func(l *activeRun) bool { return l.scope == s && l.attempt != AnyAttempt && !except[l.attempt] }
+	return func(l *activeRun) bool {
+		return l.scope == s && slices.ContainsFunc(l.attempts, func(a string) bool { return a != AnyAttempt && !except[a] })
+	}
 }
 
 // MatchScope matches all runs of a knowledge base.

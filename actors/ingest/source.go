@@ -65,11 +65,14 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 		}
 	}
 	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
-	input = runInput{chunks: chunks, content: ContentOf(parsed)}
-	if parsed.MediaType == "text/markdown" {
-		input.frontMatter = kb.FrontMatter{Texts: parsed.Metadata, Literals: parsed.MetadataLiterals}
+	return runInput{chunks: chunks, content: ContentOf(parsed), frontMatter: frontMatterOf(parsed)}, nil
+}
+
+func frontMatterOf(parsed *pipeline.Parsed) kb.FrontMatter {
+	if parsed.MediaType != "text/markdown" {
+		return kb.FrontMatter{}
 	}
-	return input, nil
+	return kb.FrontMatter{Texts: parsed.Metadata, Literals: parsed.MetadataLiterals}
 }
 
 // storedChunks returns the chunks that an earlier run stored.
@@ -120,24 +123,30 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 
 // parse parses and chunks the source while holding one slot.
 func (j *Job) parse(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, error) {
-	release, err := j.acquireSlot(ctx, j.Pipeline.Slots, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority})
+	held, err := j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority})
 	if err != nil {
 		return nil, nil, err
 	}
-	defer release()
-	return j.parseAndChunk(ctx, source)
+	defer held.release()
+	return j.parseAndChunk(ctx, source, held.yield)
 }
 
-// parseAndChunk does the work of parse. The caller holds a slot.
-func (j *Job) parseAndChunk(ctx context.Context, source kb.Source) (*pipeline.Parsed, []pipeline.Chunk, error) {
-	start := time.Now()
+// parseAndChunk does the work of parse. The caller holds a slot; see [ParseRequest.Yield].
+func (j *Job) parseAndChunk(ctx context.Context, source kb.Source, yield func(func() error) error) (*pipeline.Parsed, []pipeline.Chunk, error) {
 	j.reportStage(kb.StateParsing, 0)
 	body, info, err := j.Pipeline.Blobs.OpenBlob(ctx, j.Scope.Tenant, source.Blob)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { _ = body.Close() }()
-	parsed, err := j.Pipeline.Parser.Parse(ctx, ParseRequest{Tenant: j.Scope.Tenant, Name: j.Doc.Name, MediaType: j.Doc.MediaType, Body: body, Size: info.Size})
+	return j.split(ctx, ParseRequest{Body: body, Size: info.Size, Yield: yield})
+}
+
+// split parses and chunks the body of a request.
+func (j *Job) split(ctx context.Context, r ParseRequest) (*pipeline.Parsed, []pipeline.Chunk, error) {
+	start := time.Now()
+	r.Tenant, r.Name, r.MediaType = j.Scope.Tenant, j.Doc.Name, j.Doc.MediaType
+	parsed, err := j.Pipeline.Parser.Parse(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -97,6 +97,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 				bulk.Attempts, bulk.Blobs = append(bulk.Attempts, garbage.Attempts...), append(bulk.Blobs, garbage.Blobs...)
 			} else {
 				w.index.DropStaleOverlays(e.Event)
+				w.runner.applyEvent(ctx, e.Event, laneOf(wr))
 				g.applyEffect(ctx, e)
 			}
 		}
@@ -120,7 +121,6 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 // applyEffect tells the parts about one committed event.
 func (g *kbGrain) applyEffect(ctx actor.Context, e grain.Effect) {
 	w := g.work
-	w.runner.applyEvent(ctx, e.Event)
 	switch ev := e.Event.(type) {
 	case *kb.DocumentDeleteRequested:
 		w.exports.releaseDocument(ev.ID)

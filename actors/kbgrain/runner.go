@@ -41,7 +41,7 @@ type runner struct {
 	backoff     *supervise.Backoff // nil until a child crashes
 	counted     kb.Queue           // this knowledge base's share of the node's totals
 	wantsPermit bool               // a document waits for a permit
-	wantsExtra  bool               // a document could use an extra permit
+	batches     batcher
 }
 
 // child is a run in progress.
@@ -49,6 +49,7 @@ type child struct {
 	pid    *actor.PID // nil until the start of the run is committed
 	run    ingest.RunID
 	permit *sched.Permit
+	batch  *batchRun // if not nil, the run is part of it, and has no pid or permit
 }
 
 func (r *runner) running() int    { return len(r.children) }
@@ -77,7 +78,7 @@ func (r *runner) resume() {
 		if !d.State.Pending() {
 			continue
 		}
-		r.enqueue(d.ID)
+		r.enqueue(d.ID, ingest.LaneBulk)
 		if d.Running && r.cfg.Pipeline.Runs.WasInterrupted(d.Attempt) {
 			// The run ended with its activation, not with the process, so it does not count as a crash.
 			paused = append(paused, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
@@ -86,22 +87,30 @@ func (r *runner) resume() {
 	r.host.record(paused, nil)
 }
 
-func (r *runner) enqueue(id string) {
+func (r *runner) enqueue(id string, lane ingest.Lane) {
 	if n := r.kb.Document(id).PendingStage(); n != kb.PendingNone {
-		r.queue.Add(id, n)
+		r.queue.Add(id, n, lane)
 	}
 }
 
+// laneOf returns the lane for the documents that a write queues.
+func laneOf(w *grain.Write) ingest.Lane {
+	if len(w.Events) >= longQueue {
+		return ingest.LaneBulk
+	}
+	return ingest.LaneSingle
+}
+
 // applyEvent stops and queues runs as a committed event requires, and counts their outcomes.
-func (r *runner) applyEvent(ctx actor.Context, e kb.Event) {
+func (r *runner) applyEvent(ctx actor.Context, e kb.Event, lane ingest.Lane) {
 	switch e := e.(type) {
 	case *kb.DocumentAdded:
-		r.requeue(ctx, e.ID)
+		r.requeue(ctx, e.ID, lane)
 	case *kb.DocumentPaused:
-		r.requeue(ctx, e.ID)
+		r.requeue(ctx, e.ID, lane)
 	case *kb.DocumentRetried:
 		r.cfg.counts.retried.Add(1)
-		r.requeue(ctx, e.ID)
+		r.requeue(ctx, e.ID, lane)
 	case *kb.DocumentIndexed:
 		r.cfg.counts.ready.Add(1)
 		r.stop(ctx, e.ID)
@@ -117,9 +126,9 @@ func (r *runner) applyEvent(ctx actor.Context, e kb.Event) {
 	}
 }
 
-func (r *runner) requeue(ctx actor.Context, id string) {
+func (r *runner) requeue(ctx actor.Context, id string, lane ingest.Lane) {
 	r.stop(ctx, id)
-	r.enqueue(id)
+	r.enqueue(id, lane)
 }
 
 // startQueued starts runs while there are permits, and returns how many documents still wait for one.
@@ -136,7 +145,7 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 	var postponed []string
 	defer func() {
 		for _, id := range postponed {
-			r.queue.Add(id, n)
+			r.queue.Add(id, n, ingest.LaneBulk)
 		}
 	}()
 	for {
@@ -150,14 +159,24 @@ func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) 
 		case r.children[id] != nil:
 			postponed = append(postponed, id) // the previous run is still stopping
 		case outages.blocking(d).Err != nil:
+			if r.tasks.wakeAt(now.Add(outagePoll)); n != kb.PendingKeywordIndex && outages.embedder.Err != nil && len(postponed) >= maxBatchDocuments {
+				return 0 // the rest waits for the same service, and may be a million documents
+			}
 			postponed = append(postponed, id)
-			r.tasks.wakeAt(now.Add(outagePoll))
 		case d.RetryAt.After(now) && !outages.hasRecoveredFor(d):
 			postponed = append(postponed, id)
 			r.tasks.wakeAt(d.RetryAt)
+		case r.batches.isDue(d, n):
+			if r.batches.isFilling(n) {
+				return 0
+			}
+			if !r.batches.start(n) {
+				return r.queue.StageLen(n)
+			}
+			continue
 		default:
 			c := &child{}
-			if c.permit = r.acquirePermit(id, c, n); c.permit == nil {
+			if c.permit = r.acquirePermit(n, func() { r.Tell(&permitLostMsg{id, c}) }); c.permit == nil {
 				return r.queue.StageLen(n)
 			}
 			r.queue.Pop(n)
@@ -175,10 +194,7 @@ func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
 		c.permit.Release()
 		return
 	}
-	if r.children == nil {
-		r.children = make(map[string]*child)
-	}
-	r.children[d.ID] = c
+	r.addChild(d.ID, c)
 	wr, err := r.host.appendEvents(grain.System, events)
 	if err != nil {
 		c.permit.Release()
@@ -188,7 +204,7 @@ func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
 		r.cfg.Pipeline.ObserveStep(context.Background(), ingest.StepWait, d.Updated)
 	}
 	started := r.kb.Document(d.ID)
-	c.run = ingest.RunID{Doc: started.ID, Version: started.Version, Attempt: started.Attempt, Epoch: r.Fence().Epoch}
+	c.run = r.runID(started, started.Attempt)
 	wr.Done = func(err error) {
 		// The document may have been cancelled during the commit.
 		if err == nil && r.children[d.ID] == c && started.State.Processing() {
@@ -200,16 +216,34 @@ func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
 	r.Flush()
 }
 
-func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props {
-	var call settings.Config
-	if d.Chunking != nil {
-		call.Chunking = *d.Chunking
+func (r *runner) addChild(id string, c *child) {
+	if r.children == nil {
+		r.children = make(map[string]*child)
 	}
+	r.children[id] = c
+	delete(r.batches.rejected, id)
+}
+
+func (r *runner) runID(d *kb.Document, attempt string) ingest.RunID {
+	return ingest.RunID{Doc: d.ID, Version: d.Version, Attempt: attempt, Epoch: r.Fence().Epoch}
+}
+
+// newJob describes a run in the serving generation.
+func (r *runner) newJob(d *kb.Document, call settings.Config, permit *sched.Permit) ingest.Job {
 	model := r.cfg.Models.Of(r.kb)
 	j := newJob(r.base, r.settings.limits(), d, model.Ingest(), r.settings.effective(call), permit)
 	if model.Interim != nil {
 		j.Vectors = "" // interim vectors stay in the index
 	}
+	return j
+}
+
+func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props {
+	var call settings.Config
+	if d.Chunking != nil {
+		call.Chunking = *d.Chunking
+	}
+	j := r.newJob(d, call, permit)
 	j.Batchable = r.isBacklogged()
 	if d.Error == nil { // after a failure the kept chunks may be wrong
 		j.Chunked = r.index.Chunks(d.Attempt)
@@ -227,9 +261,12 @@ func newJob(b *base, limits settings.Limits, d *kb.Document, model *models.Model
 func (r *runner) stop(ctx actor.Context, id string) {
 	if c := r.children[id]; c != nil {
 		delete(r.children, id)
-		if c.pid != nil {
+		switch {
+		case c.batch != nil:
+			c.batch.drop()
+		case c.pid != nil:
 			ctx.Stop(c.pid) // the run releases its permit when it has ended
-		} else {
+		default:
 			c.permit.Release()
 		}
 	}

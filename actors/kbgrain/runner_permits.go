@@ -14,14 +14,6 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// A small document spends more time waiting for the store than computing, and needs little memory. So a long
-// queue of small documents gets extra runs, which share commits and keep the CPUs busy.
-const (
-	smallSource = 16 << 10 // bytes
-	longQueue   = 64
-	extraRuns   = 24
-)
-
 // backlogRuns is how many runs of a tenant keep a node's CPUs busy while some of them wait for the store.
 const backlogRuns = 12
 
@@ -31,19 +23,13 @@ type permitLostMsg struct {
 	child    *child
 }
 
-// acquirePermit returns a permit for a document that needs the given stage, or nil.
-func (r *runner) acquirePermit(id string, c *child, n kb.PendingStage) *sched.Permit {
-	lost := func() { r.Tell(&permitLostMsg{id, c}) }
-	permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, n, r.settings.maxRuns(), lost)
-	if permit == nil && r.mayRunExtra(id) {
-		return r.cfg.Permits.TryAcquire(r.permitKey(), r.extraRequester(), n, extraRuns, lost)
-	}
-	return permit
+// acquirePermit returns a permit for a run that begins with the given stage, or nil. lost must stop the run.
+func (r *runner) acquirePermit(n kb.PendingStage, lost func()) *sched.Permit {
+	return r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, n, r.settings.maxRuns(), lost)
 }
 
 // setDemand tells the pool how many documents wait for a permit. Permits that are no longer wanted go to others.
 func (r *runner) setDemand(demand sched.Demand) {
-	r.setExtraDemand(demand)
 	waiting, limit := demand.Sum() > 0, 0
 	if !waiting && !r.wantsPermit {
 		return
@@ -68,35 +54,6 @@ func (r *runner) pauseWithoutPermit(ctx actor.Context, m *permitLostMsg) {
 	r.stop(ctx, m.document)
 	if d := r.kb.Document(m.document); d != nil && d.Running {
 		r.host.record([]kb.Event{&kb.DocumentPaused{ID: d.ID, Version: d.Version}}, nil)
-	}
-}
-
-// extraRequester counts extra runs separately, so that they never take the permits of other documents.
-func (r *runner) extraRequester() sched.Requester {
-	return sched.Requester{KB: r.ID().ID + "/extra", Extra: true}
-}
-
-// mayRunExtra reports whether a document qualifies for an extra run. One that was running during a crash does
-// not, so that the next crash is attributed to few documents.
-func (r *runner) mayRunExtra(id string) bool {
-	if r.queue.Len() < longQueue || r.settings.limits().ConcurrentProcessing <= int64(r.settings.maxRuns()+extraRuns) {
-		return false
-	}
-	d := r.kb.Document(id)
-	return d != nil && d.Source.Blob != "" && !d.Refetch && d.Source.Size <= smallSource && !d.Running && d.Crashes == 0
-}
-
-// setExtraDemand tells the pool which part of the demand extra permits could serve.
-func (r *runner) setExtraDemand(all sched.Demand) {
-	var demand sched.Demand
-	for n := kb.PendingKeywordIndex; n <= kb.PendingVectors; n++ {
-		if id, ok := r.queue.Peek(n); ok && all[n] > 0 && r.mayRunExtra(id) {
-			demand[n] = all[n]
-		}
-	}
-	if waiting := demand.Sum() > 0; waiting || r.wantsExtra {
-		r.wantsExtra = waiting
-		r.cfg.Permits.SetDemand(r.permitKey(), r.extraRequester(), extraRuns, demand, func() { r.Tell(&wakeMsg{}) })
 	}
 }
 

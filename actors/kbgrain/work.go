@@ -80,6 +80,7 @@ func newWork(g *kbGrain) *kbWork {
 	w.notifier = notifier{part: p, host: g, backlog: &g.backlog, settings: &w.settings}
 	w.runner = runner{part: p, host: g, settings: &w.settings, index: w.index, quota: &w.quota, collector: &w.collector,
 		progress: &w.progress, watchers: &w.watchers}
+	w.runner.batches = batcher{runner: &w.runner, rejected: make(map[string]bool)}
 	w.rebuilder = rebuilder{part: p, host: g, settings: &w.settings, index: w.index, collector: &w.collector}
 	w.collector = collector{part: p, host: g, state: &g.sweep, exports: &w.exports, rebuilder: &w.rebuilder, eraser: &w.eraser}
 	w.eraser = eraser{part: p, host: g, index: w.index, collector: &w.collector, quota: &w.quota, registrar: &w.registrar,

@@ -157,7 +157,7 @@ func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
 	case s == nil:
 		return true
 	}
-	b.Add = append(b.Add, s)
+	b.AddDocument(s, d.ID)
 	ix.loaded[d.ID] = key
 	if key.model != "" {
 		delete(ix.segments, segmentKey{attempt: key.attempt})

@@ -137,7 +137,7 @@ func (m *Manager) activate(ix *index, l *loader, docs *sync.Map) {
 	m.applyBatch(ix, b)
 	ix.engine.Describe(descriptionsOf(changedSince(wanted, l.wanted)))
 	// Documents read from rows count as changes. Otherwise every activation would read them again.
-	ix.changes += l.changes + len(b.Add) + len(b.Remove)
+	ix.changes += l.changes + b.Changes()
 	if missing {
 		m.startLoad(false)
 		return
@@ -190,7 +190,7 @@ func (m *Manager) updateServing(done []*grain.Write) {
 		}
 	}
 	ix.engine.Describe(descriptionsOf(searchable))
-	ix.changes += len(b.Add) + len(b.Remove)
+	ix.changes += b.Changes()
 	if missing { // a segment was built before this index existed, so its rows must be read
 		ix.ready = false
 		m.startLoad(false)

@@ -10,10 +10,8 @@ import (
 // Requester identifies who requests permits: a knowledge base for its documents, or a crashed run that
 // restarts.
 type Requester struct {
-	KB string
-	// Extra marks a second request for documents that the knowledge base's own request also counts.
-	Extra bool
-	run   *Permit // nil: the knowledge base
+	KB  string
+	run *Permit // nil: the knowledge base
 }
 
 // permitWaiter is a requester in a tenant's queue.

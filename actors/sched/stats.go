@@ -31,9 +31,7 @@ func (t *tenantPermits) backlog() (documents int64) {
 		return 0
 	}
 	for _, w := range t.waiting {
-		if !w.Extra {
-			documents += int64(w.demand.Sum())
-		}
+		documents += int64(w.demand.Sum())
 	}
 	return documents
 }

@@ -30,9 +30,6 @@ func TestTheBacklogLeavesOutWhatWaitsForItsTenantsLimit_G1(t *testing.T) {
 			defer pool.Close()
 			key, demand := pool.Key("acme", "n1"), sched.Demand{kb.PendingKeywordIndex: documents}
 			pool.SetDemand(key, sched.Requester{KB: "notes"}, int(min(runsPerKB, c.limit)), demand, func() {})
-			if c.want > 0 {
-				pool.SetDemand(key, sched.Requester{KB: "notes/extra", Extra: true}, runsPerKB, demand, func() {})
-			}
 			if synctest.Wait(); pool.Stats().Backlog != c.want {
 				t.Errorf("%s: %+v, want a backlog of %d", name, pool.Stats(), c.want)
 			}

@@ -223,21 +223,19 @@ func (c *column) countDocuments(selected bitmap) (n int) {
 // matchingChunks evaluates a filter over the live documents of a segment. It evaluates each
 // chunk only if a condition refers to pages.
 func (s *segView) matchingChunks(f *filter.Filter) bitmap {
+	out, starts := newBitmap(s.seg.Chunks()), s.seg.docStart
+	if !f.RefersToPages() {
+		docs := s.selectDocuments(f)
+		for doc, ok := docs.next(0); ok; doc, ok = docs.next(doc + 1) {
+			out.setRange(starts[doc], starts[doc+1])
+		}
+		return out
+	}
 	var d filter.Document
-	out := newBitmap(s.seg.Chunks())
-	for i := range s.seg.docs {
-		if s.deadDocs.has(uint32(i)) {
-			continue
-		}
-		s.seg.readFields(uint32(i), &d)
-		from, to := s.seg.docStart[i], s.seg.docStart[i+1]
-		if !f.RefersToPages() {
-			if f.Root().Match(&d, 0) {
-				out.setRange(from, to)
-			}
-			continue
-		}
-		for c := from; c < to; c++ {
+	live := s.selectDocuments(nil)
+	for doc, ok := live.next(0); ok; doc, ok = live.next(doc + 1) {
+		s.seg.readFields(doc, &d)
+		for c := starts[doc]; c < starts[doc+1]; c++ {
 			if f.Root().Match(&d, s.seg.page(c)) {
 				out.set(c)
 			}

@@ -68,11 +68,34 @@ func (x *Index) View() *View { return x.view.Load() }
 type Batch struct {
 	Revision uint64     // of the knowledge base after the change
 	Add      []*Segment // each document replaces the live one with its id
+	// Partial is like Add, for only some documents of each segment, by id.
+	Partial map[*Segment][]string
 	// Attach replaces a document only if its live version and attempt are the same, and is ignored
 	// otherwise. So vectors that arrive after a document was replaced or removed do not bring it
 	// back.
 	Attach []*Segment
 	Remove []string // document ids, removed before anything is added; unknown ones are ignored
+}
+
+// AddDocument adds one document of a segment, which may hold others.
+func (b *Batch) AddDocument(s *Segment, id string) {
+	switch {
+	case len(s.docs) == 1:
+		b.Add = append(b.Add, s)
+	case b.Partial == nil:
+		b.Partial = map[*Segment][]string{s: {id}}
+	default:
+		b.Partial[s] = append(b.Partial[s], id)
+	}
+}
+
+// Changes counts the segments and documents that the batch lists.
+func (b *Batch) Changes() int {
+	n := len(b.Add) + len(b.Attach) + len(b.Remove)
+	for _, ids := range b.Partial {
+		n += len(ids)
+	}
+	return n
 }
 
 // Apply publishes the next view. Within a batch, later segments win. The only error is
@@ -94,10 +117,13 @@ func (x *Index) Apply(b Batch) error {
 		}
 		e.add(segView{seg: s})
 	}
+	for s, ids := range b.Partial {
+		e.addPartial(s, ids)
+	}
 	for _, s := range b.Attach {
 		e.attach(s)
 	}
-	if len(b.Add)+len(b.Attach)+len(b.Remove) > 0 {
+	if b.Changes() > 0 {
 		x.idleState.Store(stateChanged)
 	}
 	x.publish(e.segs, b.Revision)
@@ -177,6 +203,21 @@ func (e *edit) begin() {
 func (e *edit) add(s segView) {
 	e.segs = append(e.segs, s)
 	e.owned = append(e.owned, false)
+}
+
+// addPartial adds a segment in which only the given documents are live.
+func (e *edit) addPartial(s *Segment, ids []string) {
+	live := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		e.remove(id)
+		live[id] = true
+	}
+	e.add(segView{seg: new(*s)}) // merges tell segments apart by address, and its other documents may follow later
+	for doc := range s.docs {
+		if !live[s.docs[doc].id] {
+			e.removeAt(len(e.segs)-1, uint32(doc))
+		}
+	}
 }
 
 // remove marks the live document with that id as dead.

@@ -2,6 +2,8 @@ package storeio
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -23,6 +25,35 @@ func ReadChunks(ctx context.Context, store ChunkLister, scope journal.Scope, att
 		}
 		after = page[len(page)-1].Ordinal
 	}
+}
+
+// ReadAttempts reads the chunks of many small attempts in one query. counts has the number of chunks by attempt.
+// The result omits an attempt that lacks any.
+func ReadAttempts(ctx context.Context, store ChunkFinder, scope journal.Scope, counts map[string]int) (map[string][]journal.Chunk, error) {
+	var refs []journal.ChunkRef
+	for _, attempt := range slices.Sorted(maps.Keys(counts)) {
+		for i := range counts[attempt] {
+			refs = append(refs, journal.ChunkRef{Attempt: attempt, Ordinal: i})
+		}
+	}
+	found, err := store.ChunksByRef(ctx, scope, refs)
+	out := make(map[string][]journal.Chunk, len(counts))
+	for _, ref := range refs {
+		if row, ok := found[ref]; ok {
+			out[ref.Attempt] = append(out[ref.Attempt], row)
+		}
+	}
+	maps.DeleteFunc(out, func(attempt string, rows []journal.Chunk) bool { return len(rows) != counts[attempt] })
+	return out, err
+}
+
+// Hashes returns the keys of the chunks' vectors.
+func Hashes(rows []journal.Chunk) []string {
+	hashes := make([]string, len(rows))
+	for i, r := range rows {
+		hashes[i] = r.Hash
+	}
+	return hashes
 }
 
 // SegmentDoc converts a document version into its index form.
@@ -58,10 +89,7 @@ func ReadAttemptEmbeddings(ctx context.Context, store journal.ChunkStore, scope 
 
 // ReadEmbeddings reads the vectors of chunks.
 func ReadEmbeddings(ctx context.Context, store journal.ChunkStore, scope journal.Scope, model string, rows []journal.Chunk) ([]pipeline.Embedding, error) {
-	hashes := make([]string, len(rows))
-	for i, r := range rows {
-		hashes[i] = r.Hash
-	}
+	hashes := Hashes(rows)
 	known, err := store.VectorsByHash(ctx, scope, model, hashes)
 	if err != nil {
 		return nil, err

@@ -100,7 +100,7 @@ type parser struct {
 
 // Parse implements ingest.Parser.
 func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
-	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Size: r.Size, OCR: p.ocr}
+	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Size: r.Size, OCR: p.ocr, Yield: r.Yield}
 	if r.Size <= inMemory {
 		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
 		if err != nil {

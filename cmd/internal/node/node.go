@@ -304,7 +304,7 @@ func (n *Node) newParser() (*parser, error) {
 		}
 	}
 	p := n.cfg.Parse
-	pool, err := sandbox.NewPool(sandbox.Config{Size: p.Workers, MemoryBytes: p.MemoryBytes, CPUTime: p.CPUTime,
+	pool, err := sandbox.NewPool(sandbox.Config{InlineText: true, Size: p.Workers, MemoryBytes: p.MemoryBytes, CPUTime: p.CPUTime,
 		WallTime: p.WallTime, OCRTime: n.cfg.OCR.DocumentTime, CacheDir: cache, Logger: n.log})
 	if err != nil {
 		return nil, err

@@ -2,10 +2,13 @@ package parse
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -45,6 +48,19 @@ func detect(j *core.Job) (core.Kind, error) {
 		return core.KindUnknown, err
 	}
 	return detectText(j), nil
+}
+
+// IsShortText reports whether a source is plain text of up to 16 KiB in UTF-8. Its reader only splits lines, so it needs no sandbox.
+func IsShortText(ctx context.Context, in Input) bool {
+	if in.Size > 16<<10 {
+		return false
+	}
+	text := make([]byte, in.Size)
+	if n, _ := in.Data.ReadAt(text, 0); n < len(text) || !utf8.Valid(text) || slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
+		return false // first, because detecting a binary format opens it
+	}
+	k, err := detect(&core.Job{Ctx: ctx, In: in, Limits: in.Limits.OrDefaults(), Formats: formats(nil), Inside: new(int64)})
+	return err == nil && k == core.KindText
 }
 
 // isPDF allows for what stands before the header of some PDFs, as viewers do. A text that only

@@ -22,7 +22,7 @@
 //
 // A goroutine cannot be killed and memory of a goroutine cannot be capped, so
 // servers do not call this package: they go through package sandbox, which
-// runs it in a child process.
+// runs it in a child process. [IsShortText] names the one exception.
 package parse
 
 import (

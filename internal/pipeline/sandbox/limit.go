@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"context"
+	"slices"
 	"sync"
 )
 
@@ -9,7 +10,7 @@ import (
 // most all but one, so that its slow files do not block other tenants.
 //
 // Jobs are otherwise served in order of arrival. Fairness is the caller's concern: a server's jobs
-// each hold a slot of its fair scheduler, which also bounds the number of waiters.
+// each hold a slot of its fair scheduler while they wait for another tenant's.
 type workerLimit struct {
 	workers chan struct{} // one token for each running job
 
@@ -26,21 +27,43 @@ func newWorkerLimit(workers int) *workerLimit {
 	return &workerLimit{workers: make(chan struct{}, workers), tenants: make(map[string]*tenantLimit)}
 }
 
-// acquire waits for a worker until ctx is done. Call release once when the job ends.
-func (l *workerLimit) acquire(ctx context.Context, tenant string) (release func(), err error) {
+// acquire waits for a worker until ctx is done. Call release once when the job ends. A job that waits for its
+// tenant's other jobs does so within yield, unless that is nil.
+func (l *workerLimit) acquire(ctx context.Context, tenant string, yield func(wait func() error) error) (release func(), err error) {
 	own := l.addJobs(tenant, 1)
+	var taken []chan struct{}
+	take := func(tokens chan struct{}) error {
+		select {
+		case tokens <- struct{}{}:
+			taken = append(taken, tokens)
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	release = func() {
+		for _, tokens := range slices.Backward(taken) {
+			<-tokens
+		}
+		l.addJobs(tenant, -1)
+	}
+	if yield == nil {
+		yield = func(wait func() error) error { return wait() }
+	}
 	select {
 	case own <- struct{}{}:
-		select {
-		case l.workers <- struct{}{}:
-			return func() { <-l.workers; <-own; l.addJobs(tenant, -1) }, nil
-		case <-ctx.Done():
-			<-own
-		}
-	case <-ctx.Done():
+		taken = append(taken, own)
+	default:
+		err = yield(func() error { return take(own) })
 	}
-	l.addJobs(tenant, -1)
-	return nil, ctx.Err()
+	if err == nil {
+		err = take(l.workers)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
 }
 
 // addJobs changes a tenant's reference count and returns its tokens.

@@ -14,7 +14,7 @@ func mustAcquire(t *testing.T, l *workerLimit, tenant string) (release func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	release, err := l.acquire(ctx, tenant)
+	release, err := l.acquire(ctx, tenant, nil)
 	if err != nil {
 		t.Errorf("%s got no worker: %v", tenant, err)
 		return func() {}
@@ -26,7 +26,7 @@ func mustTimeOut(t *testing.T, l *workerLimit, tenant string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if _, err := l.acquire(ctx, tenant); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := l.acquire(ctx, tenant, nil); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("acquire(%s) error = %v, want it to wait until its deadline", tenant, err)
 	}
 }
@@ -69,4 +69,19 @@ func TestTenantsTakeTurns_A5(t *testing.T) {
 			t.Errorf("served %v, want %v", order, want)
 		}
 	})
+}
+
+func TestAJobYieldsWhileItWaitsForItsTenant(t *testing.T) {
+	l := newWorkerLimit(2)
+	var release func()
+	yields := 0
+	for range 2 {
+		var err error
+		if release, err = l.acquire(t.Context(), "acme", func(wait func() error) error { yields++; release(); return wait() }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if release(); yields != 1 || len(l.tenants)+len(l.workers) > 0 {
+		t.Errorf("%d yields; %d tenants and %d workers are left", yields, len(l.tenants), len(l.workers))
+	}
 }

@@ -57,6 +57,8 @@ type Request struct {
 
 	// OCR reads the pictures that the worker hands out; nil: they say that they need it.
 	OCR parse.Recognizer
+	// Yield wraps a wait for a parser, so that the caller can free its processing slot meanwhile. It may be nil.
+	Yield func(wait func() error) error
 }
 
 // Parse parses a source in a worker. It waits for a free worker as long as ctx
@@ -76,7 +78,13 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 		return nil, err
 	}
 	defer p.users.Done()
-	release, err := p.acquire(ctx, r.Tenant)
+	if r.Data != nil {
+		in := parse.Input{Name: r.Name, MediaType: r.MediaType, Data: r.Data, Size: r.Size, Limits: p.cfg.Limits}
+		if p.cfg.InlineText && parse.IsShortText(ctx, in) {
+			return parse.Parse(ctx, in)
+		}
+	}
+	release, err := p.acquire(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -90,11 +98,11 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 }
 
 // acquire waits until the tenant may use a worker, ctx is done or the pool is closed.
-func (p *Pool) acquire(ctx context.Context, tenant string) (release func(), err error) {
+func (p *Pool) acquire(ctx context.Context, r Request) (release func(), err error) {
 	waitCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
-	release, err = p.limit.acquire(waitCtx, tenant)
+	release, err = p.limit.acquire(waitCtx, r.Tenant, r.Yield)
 	switch {
 	case err == nil:
 		return release, nil

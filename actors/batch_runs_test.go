@@ -1,0 +1,157 @@
+package actors_test
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/settings"
+)
+
+// queueNotes adds documents while the parser stalls, so that they form a queue. start lets them run.
+func (c *client) queueNotes(w *world, from, to int) (start func()) {
+	start = w.faults.stall("Parse")
+	for i := from; i < to; i++ {
+		c.mustAdd(fmt.Sprint("note", i), fmt.Sprintf("the note of day%dx", i))
+	}
+	return start
+}
+
+func (c *client) wantNotes(from, to int, except ...int) {
+	for i := from; i < to; i++ {
+		if word := fmt.Sprintf("day%dx", i); !slices.Contains(except, i) {
+			c.ready(fmt.Sprint("note", i))
+			c.wantWord(word, fmt.Sprint("note", i, "@1"))
+		}
+	}
+}
+
+func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
+	t.Parallel()
+	for _, external := range []bool{false, true} {
+		bubble(t, setup{children: 4, slots: 8, outside: external}, func(t *testing.T, w *world) {
+			c := w.created("notes")
+			for round := range 2 { // the second one knows that the model is fast
+				start := c.queueNotes(w, 100*round, 100*round+100)
+				commits, calls, pauses := w.faults.count("Append"), w.faults.count("Passages"), w.count("notes", "document.paused")
+				start()
+				time.Sleep(time.Minute)
+				commits, calls, pauses = w.faults.count("Append")-commits, w.faults.count("Passages")-calls, w.count("notes", "document.paused")-pauses
+				if commits > 50 || calls > 15 || round > 0 && pauses > 10 {
+					t.Errorf("round %d: %d commits, %d embedding calls and %d pauses for 100 documents", round, commits, calls, pauses)
+				}
+			}
+			c.wantNotes(0, 200)
+			c.wantNearest("the note of day150x")
+			for _, event := range []string{"document.chunked", "document.indexed"} {
+				if n := w.count("notes", event); n != 200 {
+					t.Errorf("%d events %s", n, event)
+				}
+			}
+		})
+	}
+}
+
+func TestBatchesAreFoundByKeywordWhileTheEmbedderHangs_K5(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 50)()
+		c.wantNotes(0, 50)
+		resume := w.faults.stall("Passages")
+		c.queueNotes(w, 50, 100)()
+		c.foundWithin(3*time.Second, "day99x", "note99@1")
+		c.mustAdd("large", page("swordfish", 50))
+		c.foundWithin(time.Second, "swordfish", "large@1")
+		for _, id := range []string{"note55", "note70", "note99"} {
+			c.do(c.remove(id))
+		}
+		if time.Sleep(5 * time.Second); w.count("notes", "document.deleted") != 3 {
+			t.Error("an erasure waits for the embedder")
+		}
+		resume()
+		c.wantNotes(50, 100, 55, 70, 99)
+	})
+}
+
+func TestDocumentsChangeWhileTheirBatchRuns_N5_INV8(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
+		c, writing := w.created("notes"), w.faults.hold("AddAttempts", nil)
+		start := c.queueNotes(w, 0, 60)
+		c.mustAdd("empty", " ")
+		start()
+		<-writing.entered
+		c.do(c.remove("note20"))
+		c.do(c.cancel("note21"))
+		c.mustAdd("note22", "replaced by a walrus")
+		time.Sleep(time.Second)
+		writing.release()
+		c.wantNotes(0, 60, 20, 21, 22)
+		c.wantWord("walrus", "note22@2")
+		for _, word := range []string{"day20x", "day21x", "day22x"} {
+			c.wantWord(word)
+		}
+		c.settle("empty")
+		if time.Sleep(time.Minute); w.rows(c.standing().GetUid()) != 58 {
+			t.Errorf("%d chunks are stored for 58 documents", w.rows(c.standing().GetUid()))
+		}
+	})
+}
+
+func TestAnInterruptedBatchLosesNoDocument_N5_INV9(t *testing.T) {
+	t.Parallel()
+	for _, interrupt := range []func(*world, *held){
+		func(_ *world, h *held) { h.fail(journal.ErrUnavailable) },
+		func(w *world, _ *held) { w.crash() },
+		func(w *world, _ *held) { w.restart() },
+	} {
+		bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
+			c, writing := w.created("notes"), w.faults.hold("AddAttempts", nil)
+			c.queueNotes(w, 0, 45)()
+			<-writing.entered
+			interrupt(w, writing)
+			c.wantNotes(0, 45)
+			if time.Sleep(time.Minute); w.rows(c.standing().GetUid()) != 45 {
+				t.Errorf("%d chunks are stored for 45 documents", w.rows(c.standing().GetUid()))
+			}
+		})
+	}
+}
+
+// P3: the steps of a backlog may wait for each other's commits. What a caller waits for may not,
+// nor may a document that comes alone.
+func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 24, slots: 64, tier: settings.TierEnterprise}, func(t *testing.T, w *world) {
+		const docs = 100
+		var unhurried atomic.Int32
+		w.faults.on("Append", func(o op, do func() error) error {
+			if journal.IsBatchable(o.ctx) {
+				unhurried.Add(1)
+				if slices.ContainsFunc(o.batch.Events, func(e journal.Event) bool { return e.Type == "document.added" }) {
+					t.Error("a caller waits for a write that is unhurried")
+				}
+			}
+			return do()
+		})
+		c := w.created("notes")
+		c.mustAdd("alone", "a note that comes alone")
+		if c.ready("alone"); unhurried.Load() > 0 {
+			t.Error("a document that comes alone is not hurried")
+		}
+		goOn := w.faults.stall("Passages")
+		for i := range docs {
+			c.mustAdd(fmt.Sprint("note", i), fmt.Sprint("the note of day ", i))
+		}
+		time.Sleep(10 * time.Second)
+		goOn()
+		time.Sleep(10 * time.Second)
+		if c.ready(fmt.Sprint("note", docs-1)); unhurried.Load() == 0 {
+			t.Error("no write of a backlog is unhurried")
+		}
+	})
+}

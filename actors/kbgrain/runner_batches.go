@@ -1,0 +1,207 @@
+package kbgrain
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/internal/ids"
+	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/search"
+)
+
+// A queue of small documents is processed in batches, each under one permit. See [ingest.Batch].
+const (
+	smallSource       = 16 << 10 // bytes
+	longQueue         = 32       // documents from which batching starts
+	maxBatchDocuments = 500
+	maxBatchBytes     = 512 << 10
+	// batchingTime is how long batching goes on after a batch, since batches themselves keep the queue short.
+	batchingTime = time.Second
+)
+
+// batcher is the part of the runner that forms batches and commits their results.
+type batcher struct {
+	runner   *runner
+	chunking int             // running batches that begin with parsing
+	until    time.Time       // see batchingTime
+	rejected map[string]bool // documents whose next run must be their own
+}
+
+// batchRun is a batch in progress. Each of its documents has a child that refers to it.
+type batchRun struct {
+	stage     kb.PendingStage
+	permit    *sched.Permit
+	documents []string
+	active    int // documents that were not stopped
+	ctx       context.Context
+	cancel    context.CancelFunc
+}
+
+// drop takes a stopped document out of the batch. Embedding is cancelled for all, because it can take long, and an
+// erasure waits for it. The others keep their progress.
+func (run *batchRun) drop() {
+	if run.active--; run.active == 0 || run.stage != kb.PendingKeywordIndex {
+		run.cancel()
+	}
+}
+
+// accepts reports whether a document may join a batch. One that was running during a crash may not, so that the next
+// crash is attributed to few documents.
+func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
+	return d.PendingStage() == n && d.Source.Blob != "" && !d.Refetch && d.Source.Size <= smallSource && d.Chunking == nil && d.Trace == nil &&
+		!d.Running && d.Crashes == 0 && d.Error == nil && !b.rejected[d.ID] && b.runner.children[d.ID] == nil
+}
+
+// isDue reports whether the first document of a queue should start a batch.
+func (b *batcher) isDue(d *kb.Document, n kb.PendingStage) bool {
+	return (b.runner.queue.StageLen(n) >= longQueue || b.chunking > 0 || b.runner.cfg.Now().Before(b.until)) && b.accepts(d, n)
+}
+
+// isFilling reports whether the next batch should wait for the running one, and grow meanwhile.
+func (b *batcher) isFilling(n kb.PendingStage) bool {
+	return n == kb.PendingKeywordIndex && b.chunking > 0 && b.runner.queue.StageLen(n) < maxBatchDocuments/2
+}
+
+// start begins a batch with the first documents of a queue. It returns false if there is no permit.
+func (b *batcher) start(n kb.PendingStage) bool {
+	r, run := b.runner, &batchRun{stage: n}
+	run.ctx, run.cancel = context.WithCancel(r.tasks.context())
+	if run.permit = r.acquirePermit(n, run.cancel); run.permit == nil {
+		run.cancel()
+		return false
+	}
+	context.AfterFunc(run.ctx, run.permit.Release)
+	if n == kb.PendingKeywordIndex {
+		b.chunking++
+	}
+	r.host.record(b.take(run), func(err error) {
+		if err == nil { // otherwise the activation ends
+			b.launch(run)
+		}
+	})
+	return true
+}
+
+// take moves documents from the queue to the batch, and returns the events that start them.
+func (b *batcher) take(run *batchRun) (events []kb.Event) {
+	r := b.runner
+	prefix := ids.NewAttempt(r.scope()) // with a common prefix, the attempts share pages of the store's indexes
+	bytes, chunks := int64(maxBatchBytes), r.cfg.Pipeline.ChunksPerBatch(r.cfg.Models.Of(r.kb).Ingest().Name())
+	for ; run.active < maxBatchDocuments && bytes > 0 && chunks > 0; run.active++ {
+		id, _ := r.queue.Peek(run.stage)
+		d := r.kb.Document(id)
+		if !b.accepts(d, run.stage) {
+			break
+		}
+		started, _ := r.kb.Documents.Start(id, prefix+strconv.FormatInt(int64(run.active), 36)) // cannot fail for an accepted document
+		r.queue.Pop(run.stage)
+		r.addChild(id, &child{batch: run, run: r.runID(d, started[0].(*kb.DocumentStarted).Attempt)})
+		if d.Chunked == 0 {
+			r.cfg.Pipeline.ObserveStep(context.Background(), ingest.StepWait, d.Updated)
+		}
+		events, run.documents = append(events, started...), append(run.documents, id)
+		bytes, chunks = bytes-d.Source.Size, chunks-d.Chunked
+	}
+	return events
+}
+
+// current returns a document if the batch is still its run, and otherwise nil.
+func (b *batcher) current(run *batchRun, id string) *kb.Document {
+	c, d := b.runner.children[id], b.runner.kb.Document(id)
+	if c == nil || c.batch != run || d == nil || !d.Running || c.run != b.runner.runID(d, d.Attempt) {
+		return nil
+	}
+	return d
+}
+
+// launch runs a batch whose start is committed.
+func (b *batcher) launch(run *batchRun) {
+	r := b.runner
+	batch, job := ingest.Batch{Jobs: make([]ingest.Job, 0, run.active)}, r.newJob(nil, settings.Config{}, run.permit)
+	job.Report = func(m any) {
+		if s, ok := m.(*ingest.StageReport); ok && s.State == kb.StateEmbedding {
+			r.tasks.post(func() { b.reportWait(run, *s) })
+		}
+	}
+	var attempts []string
+	for _, id := range run.documents {
+		if job.Doc = b.current(run, id); job.Doc != nil {
+			batch.Jobs, attempts = append(batch.Jobs, job), append(attempts, job.Doc.Attempt)
+		}
+	}
+	if len(attempts) == 0 {
+		b.finish(run, batch, ingest.BatchResult{}, nil)
+		return
+	}
+	end := r.cfg.Pipeline.Runs.Begin(r.scope(), attempts...)
+	r.tasks.begin()
+	go func() {
+		defer end()
+		result, err := batch.Run(run.ctx)
+		r.tasks.finish(func() { b.finish(run, batch, result, err) })
+	}()
+}
+
+// reportWait shows a wait for the rate limit on each document.
+func (b *batcher) reportWait(run *batchRun, s ingest.StageReport) {
+	for _, id := range run.documents {
+		if d := b.current(run, id); d != nil {
+			s.RunID = b.runner.runID(d, d.Attempt)
+			b.runner.receiveReport(&s)
+		}
+	}
+}
+
+// finish commits the outcomes of a batch together.
+func (b *batcher) finish(run *batchRun, batch ingest.Batch, result ingest.BatchResult, err error) {
+	r, cancelled := b.runner, run.ctx.Err() != nil
+	run.permit.Release()
+	run.cancel()
+	if b.until = r.cfg.Now().Add(batchingTime); run.stage == kb.PendingKeywordIndex {
+		b.chunking--
+	}
+	if errors.Is(err, journal.ErrFenced) {
+		r.Tell(&grain.FenceLost{Fence: r.Fence()})
+		return
+	}
+	if err != nil && !cancelled {
+		r.Log().Warn("a batch failed; processing its documents one by one", "documents", len(batch.Jobs), "error", err)
+	}
+	var events []kb.Event
+	for i, outcome := range result.Outcomes {
+		if d := b.current(run, batch.Jobs[i].Doc.ID); d != nil && r.isOpen() {
+			if outcome.Stage == ingest.BatchRejected && !cancelled {
+				b.rejected[d.ID] = true
+			}
+			events = b.appendOutcome(events, d, &batch.Jobs[i], outcome, result.Segment)
+		}
+	}
+	r.host.record(events, nil)
+}
+
+// appendOutcome appends the events that a run of its own would have caused for a document.
+func (b *batcher) appendOutcome(events []kb.Event, d *kb.Document, job *ingest.Job, o ingest.Outcome, s *search.Segment) []kb.Event {
+	r, model := b.runner, job.Model.Name()
+	if o.Stage != ingest.BatchRejected && d.Chunked == 0 {
+		if r.cfg.Format() >= kb.FormatThird {
+			events = append(events, r.kb.Documents.SetFrontMatter(d.ID, o.FrontMatter)...)
+		}
+		events = append(events, &kb.DocumentChunked{ID: d.ID, Version: d.Version, Attempt: d.Attempt, Chunks: o.Chunks, Model: model, Content: o.Content})
+	}
+	if o.Stage == ingest.BatchIndexed {
+		r.index.AddSegment(d.Attempt, model, s)
+		return append(append(events, r.kb.Documents.DropMembers(d.ID, nil)...),
+			&kb.DocumentIndexed{ID: d.ID, Version: d.Version, Attempt: d.Attempt, Chunks: o.Chunks, Model: model, Vectors: job.Vectors, Content: o.Content})
+	}
+	if o.Stage == ingest.BatchChunked && d.StageAfterChunking() == kb.PendingVectors {
+		r.index.AddSegment(d.Attempt, "", s)
+	}
+	return append(events, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
+}
