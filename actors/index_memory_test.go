@@ -112,11 +112,11 @@ func TestLargeIndexIsSavedOnTheWay_N2(t *testing.T) {
 
 func TestIngestionIsCheckpointedOnlyAfterFiveMinutes_O3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{largeIndex: 1}, func(t *testing.T, w *world) {
+	bubble(t, setup{largeIndex: 2}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		embedding := w.faults.hold("PutVectors", nil)
 		defer embedding.release()
-		c.mustAdd("doc", page("alpha", 1))
+		c.mustAdd("doc", page("alpha", 1)+"\n\n"+page("beta", 5))
 		<-embedding.entered
 		c.wantWord("alpha", "doc@1")
 		for want, wait := range []time.Duration{4 * time.Minute, 2 * time.Minute} {

@@ -166,7 +166,7 @@ func (e *eraser) countDocuments(ctx context.Context, scope journal.Scope, docs [
 
 func (e *eraser) removeBatch(batch []deletion) {
 	retry := func() { e.removeBatch(batch) }
-	if e.index.Saving() {
+	if e.index.InterruptSave() {
 		e.tasks.after(snapshotPoll, retry)
 		return
 	}
@@ -178,7 +178,8 @@ func (e *eraser) removeBatch(batch []deletion) {
 	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Generations.UsesVectorStore(), e.activatedAt
 	var garbage kb.Garbage
 	var ids []string
-	for _, d := range e.stillDeleting(batch) {
+	docs := e.stillDeleting(batch)
+	for _, d := range docs {
 		ids = append(ids, d.ID)
 		del := d.Deletion()
 		garbage.Attempts = append(garbage.Attempts, del.Garbage.Attempts...)
@@ -189,9 +190,8 @@ func (e *eraser) removeBatch(batch []deletion) {
 		if err == nil && external && len(ids) > 0 {
 			err = e.erasePoints(ctx, scope, activatedAt, ids)
 		}
-		if err == nil && len(garbage.Attempts) > 0 {
-			// The index snapshot contains the documents' terms. It is a cache, so it can be deleted.
-			err = e.cfg.Store.SaveIndex(ctx, fence, nil)
+		if err == nil && len(docs) > 0 { // also without chunks: a cancelled version was searchable by keyword
+			err = e.index.EraseStored(ctx, fence, docs)
 		}
 		if err != nil {
 			return err
@@ -202,7 +202,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 			e.tasks.retryCleanup("documents not erased yet; will retry", err, retry)
 			return
 		}
-		e.index.MarkErased()
+		e.index.MarkErased(docs)
 		e.finishBatch(batch)
 	})
 }

@@ -22,6 +22,10 @@ func (e *eraser) dropIndex() {
 // eraseAll takes the next step in erasing the knowledge base: commit the counts, remove the bulk data and commit
 // that, or erase the journal and write the receipt.
 func (e *eraser) eraseAll() {
+	if e.index.InterruptSave() {
+		e.tasks.after(snapshotPoll, e.eraseAll)
+		return
+	}
 	switch {
 	case e.kb.Phase() == kb.PhaseDeleted:
 		e.eraseJournal()

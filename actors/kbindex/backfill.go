@@ -171,5 +171,6 @@ func (b *backfill) attach(d *kb.Document, s *search.Segment) {
 	ix.engine.Describe(descriptionsOf([]*kb.Document{current.(*kb.Document)}))
 	ix.invalidateResults()
 	ix.changes++
+	ix.shards.markDirty(d.CreatedSeq)
 	b.attached++
 }

@@ -15,5 +15,5 @@
 // after its index was dropped is discarded.
 //
 // Invariants (ids as in ARCHITECTURE.md): INV8 a search shows only committed attempts of live versions.
-// A snapshot is written under the activation's fence, and never contains terms of erased documents.
+// A snapshot or shard (shards.go) is written under the activation's fence, and never contains terms of erased documents.
 package kbindex

@@ -37,6 +37,7 @@ type index struct {
 
 	renewal  *renewal // nil unless one is in progress
 	backfill backfillState
+	shards   shardState
 }
 
 // segmentKey identifies the indexed content of a document.
@@ -159,6 +160,7 @@ func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
 	}
 	b.AddDocument(s, d.ID)
 	ix.loaded[d.ID] = key
+	ix.shards.markDirty(d.CreatedSeq)
 	if key.model != "" {
 		delete(ix.segments, segmentKey{attempt: key.attempt})
 		ix.dropChunked(key.attempt)

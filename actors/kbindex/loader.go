@@ -2,14 +2,10 @@ package kbindex
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
-	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
 )
 
@@ -31,6 +27,7 @@ type loader struct {
 	// Inputs that the load updates. If engine is nil, the load creates both.
 	engine *search.Index
 	loaded map[string]segmentKey
+	shards shardState
 
 	// Results.
 	corrupt map[string]segmentKey // documents whose rows do not match the journal
@@ -98,38 +95,30 @@ const segmentChunks = 8192
 // counts against the node's memory cap and can spill to disk.
 func (l *loader) addMissing(ctx context.Context) error {
 	l.corrupt = make(map[string]segmentKey)
-	model := l.model
-	var docs []search.SegmentDoc
+	var docs []*kb.Document
 	chunks := 0
 	for _, d := range l.wanted {
-		if l.loaded[d.ID] == keyOf(d, model) {
+		if l.loaded[d.ID] == keyOf(d, l.model) {
 			continue
 		}
-		doc, err := l.readDocument(ctx, d)
-		if errors.Is(err, journal.ErrCorrupt) {
-			l.corrupt[d.ID] = keyOf(d, model)
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		docs = append(docs, doc)
-		l.loaded[d.ID] = keyOf(d, model)
-		l.changes++
-		if chunks += len(doc.Chunks); chunks >= segmentChunks {
-			if err := l.addSegment(docs); err != nil {
+		docs = append(docs, d)
+		l.shards.markDirty(d.CreatedSeq)
+		if chunks += d.Live.Chunks; chunks >= segmentChunks {
+			if err := l.addSegment(ctx, docs); err != nil {
 				return err
 			}
 			docs, chunks = nil, 0
 		}
 	}
-	return l.addSegment(docs)
+	return l.addSegment(ctx, docs)
 }
 
-func (l *loader) addSegment(docs []search.SegmentDoc) error {
-	if len(docs) == 0 {
-		return nil
+func (l *loader) addSegment(ctx context.Context, missing []*kb.Document) error {
+	docs, err := l.readDocuments(ctx, missing)
+	if err != nil || len(docs) == 0 {
+		return err
 	}
+	l.changes += len(docs)
 	s, err := search.BuildSegment(docs)
 	if err != nil {
 		return err
@@ -140,29 +129,6 @@ func (l *loader) addSegment(docs []search.SegmentDoc) error {
 	}
 	l.engine.Touch()
 	return l.engine.Apply(search.Batch{Revision: view.Revision(), Add: []*search.Segment{s}})
-}
-
-// readDocument reads a document's chunks and vectors from the store.
-func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.SegmentDoc, error) {
-	rows, err := storeio.ReadChunks(ctx, l.cfg.Chunks, l.scope, d.Live.Attempt)
-	if err != nil {
-		return search.SegmentDoc{}, err
-	}
-	if len(rows) != d.Live.Chunks {
-		return search.SegmentDoc{}, fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d",
-			journal.ErrCorrupt, d.Live.Attempt, len(rows), d.Live.Chunks)
-	}
-	var embeddings []pipeline.Embedding
-	if HasVectors(d, l.model) && (!l.externalVectors || l.model.IsInterim(d)) {
-		if embeddings, err = storeio.ReadEmbeddings(ctx, l.cfg.Chunks, l.scope, d.Live.Model, rows); err != nil {
-			return search.SegmentDoc{}, err
-		}
-	}
-	doc := storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, storeio.PipelineChunks(rows), embeddings)
-	if l.rescored != nil {
-		doc.RescoringVectors = l.rescored.RescoringVectors(d.ID, d.Live.Attempt)
-	}
-	return doc, nil
 }
 
 // earlyRead is a snapshot that is read while the grain still loads its state. For a large knowledge base the

@@ -1,13 +1,14 @@
 package kbindex
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 const (
@@ -44,6 +45,8 @@ type saveJob struct {
 	purge    bool // remove terms of erased documents first
 	draining bool // the drain's time limit applies
 	waiting  []func()
+
+	interrupted atomic.Bool // a save of shards ends after the current one
 }
 
 // Dirty reports whether the serving index has changes that its snapshot lacks.
@@ -52,11 +55,27 @@ func (m *Manager) Dirty() bool { return m.serving != nil && m.serving.changes > 
 // Saving reports whether a snapshot is being saved.
 func (m *Manager) Saving() bool { return m.snapshots.saving != nil }
 
-// MarkErased records that an erasure deleted the stored snapshot. The next one is purged before it is saved.
-func (m *Manager) MarkErased() {
+// InterruptSave asks the save in progress to end soon, and reports whether there is one.
+func (m *Manager) InterruptSave() bool {
+	if m.Saving() {
+		m.snapshots.saving.interrupted.Store(true)
+	}
+	return m.Saving()
+}
+
+// MarkErased records that an erasure deleted the stored snapshot, or the shards of some documents. The next snapshot
+// is purged before it is saved.
+func (m *Manager) MarkErased(docs []*kb.Document) {
 	m.snapshots.needsPurge = true
-	if m.serving != nil {
-		m.serving.changes++
+	ix := m.serving
+	if ix == nil {
+		return
+	}
+	if ix.changes++; ix.shards.inUse {
+		for _, d := range docs {
+			ix.shards.markDirty(d.CreatedSeq)
+			ix.changes += m.cfg.shardChunks()
+		}
 	}
 }
 
@@ -73,6 +92,10 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 	s := &saveJob{ix: ix, purge: m.snapshots.needsPurge || m.host.Erasing(), draining: m.core.Draining(), waiting: []func(){done}}
 	s.ctx, s.cancel = context.WithTimeout(m.ctx, timeout)
 	m.snapshots.saving, m.snapshots.needsPurge = s, false
+	if m.usesShards(ix) {
+		m.writeShards(s)
+		return
+	}
 	engine := ix.engine
 	// Compaction is skipped during ingestion and during a drain.
 	compact := !m.core.Draining() && !m.host.Ingesting() && engine.NeedsCompaction()
@@ -102,7 +125,7 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 }
 
 func (m *Manager) write(s *saveJob) {
-	fence, view, header := m.core.Fence(), s.ix.engine.View(), s.ix.header(m.host.State().UID())
+	fence, view, header := m.core.Fence(), s.ix.engine.View(), headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded)
 	s.changes = s.ix.changes
 	go func() {
 		began := time.Now()
@@ -161,12 +184,16 @@ func (m *Manager) SaveForDrain(leave func()) {
 
 // scheduleCheckpoint arranges for a large index to be saved: when changes pause, and otherwise every
 // checkpointInterval. Each replaced snapshot costs its size again in the write-ahead log and in dead rows.
+// Shards are saved sooner, because they cost only what changed.
 func (m *Manager) scheduleCheckpoint() {
 	state, ix := &m.snapshots, m.serving
 	if state.timer != nil || ix == nil || !ix.ready || m.core.Draining() {
 		return
 	}
-	large := cmp.Or(m.cfg.LargeIndex, checkpointChunks)
+	large, sharded := m.cfg.largeIndex(), m.usesShards(ix)
+	if sharded {
+		large = m.cfg.shardChunks()
+	}
 	if ix.unsavedChunks() < large && (!state.needsPurge || ix.engine.View().Chunks() < large) {
 		return
 	}
@@ -181,7 +208,7 @@ func (m *Manager) scheduleCheckpoint() {
 				return
 			}
 			paused := ix.changes == changes && !m.host.Ingesting()
-			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed && paused
+			worthwhile := ix.unsavedChunks() >= large && !state.lastFailed && (paused || sharded && ix.unsavedChunks() >= m.cfg.largeIndex())
 			if m.Saving() || m.host.Erasing() || !worthwhile && time.Since(state.lastEnd) < checkpointInterval {
 				m.scheduleCheckpoint()
 				return

@@ -86,6 +86,7 @@ func (m *Manager) startLoad(first bool) {
 	ix.cancel = cancel
 	l := m.newLoader(ix.model, m.Documents())
 	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
+	l.shards.inUse = ix.shards.inUse
 	l.useSnapshot, l.early = first && m.host.State().UID() != "", m.takeEarly()
 	go func() {
 		var docs *sync.Map
@@ -109,7 +110,8 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, docs *sync
 		m.core.LoseOwnership(ctx)
 		return
 	}
-	ix.engine, ix.loaded = l.engine, l.loaded
+	ix.engine, ix.loaded, ix.shards.inUse = l.engine, l.loaded, l.shards.inUse
+	ix.shards.markDirty(l.shards.dirty...)
 	for id, key := range l.corrupt {
 		// Missing rows are expected for a document that has changed since the load began.
 		if d := m.host.State().Document(id); err == nil && retrieval.IsSearchable(d) && keyOf(d, ix.model) == key {

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 
+	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/search"
 )
@@ -35,17 +37,17 @@ func vectorsLabel(model string, external bool) string {
 	return model
 }
 
-func (ix *index) header(uid string) snapshotHeader {
-	h := snapshotHeader{UID: uid, Model: vectorsLabel(ix.Model, ix.Vectors != "")}
-	for id, k := range ix.loaded {
-		inIndex := k.model != "" && (ix.Vectors == "" || k.model != ix.Model)
+func headerOf(uid string, model *models.Model, external bool, loaded map[string]segmentKey) snapshotHeader {
+	h := snapshotHeader{UID: uid, Model: vectorsLabel(model.Name(), external)}
+	for id, k := range loaded {
+		inIndex := k.model != "" && (!external || k.model != model.Name())
 		if inIndex && !slices.Contains(h.Omitted, k.model) {
 			h.Omitted = append(h.Omitted, k.model)
 		}
 		switch k.model {
 		case "":
 			h.KeywordOnly = append(h.KeywordOnly, id)
-		case ix.model.InterimName():
+		case model.InterimName():
 			h.Interim = append(h.Interim, id)
 		}
 	}
@@ -109,7 +111,7 @@ func (c *Config) writeSnapshot(ctx context.Context, fence journal.Fence, h snaps
 	return err
 }
 
-// restore starts from the snapshot if there is a usable one, and otherwise from an empty index.
+// restore starts from the snapshot if there is a usable one, and otherwise from the shards, if any.
 func (l *loader) restore(ctx context.Context) error {
 	if l.useSnapshot {
 		switch err := l.readSnapshot(ctx); {
@@ -120,6 +122,9 @@ func (l *loader) restore(ctx context.Context) error {
 		}
 	}
 	l.engine, l.loaded = search.New(l.options()), make(map[string]segmentKey)
+	if l.useSnapshot {
+		return l.readShards(ctx)
+	}
 	return nil
 }
 
@@ -192,7 +197,17 @@ func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) b
 // adopt takes the index of a snapshot and records which documents it contains.
 func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
 	l.engine, l.loaded = idx, make(map[string]segmentKey, len(l.wanted))
-	for id, attempt := range idx.View().Attempts {
+	l.recordLoaded(idx.View().Attempts, h)
+	for _, d := range l.wanted {
+		if h.Model == "" && d.Live.Generation != 0 {
+			delete(l.loaded, d.ID) // its vectors are newer than the snapshot, and may be of another model
+		}
+	}
+}
+
+// recordLoaded records the documents of a snapshot or a shard.
+func (l *loader) recordLoaded(attempts iter.Seq2[string, string], h snapshotHeader) {
+	for id, attempt := range attempts {
 		l.loaded[id] = segmentKey{attempt, l.model.Name()}
 	}
 	relabel := func(ids []string, model string) {
@@ -204,11 +219,6 @@ func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
 	}
 	relabel(h.KeywordOnly, "")
 	relabel(h.Interim, l.model.InterimName())
-	for _, d := range l.wanted {
-		if h.Model == "" && d.Live.Generation != 0 {
-			delete(l.loaded, d.ID) // its vectors are newer than the snapshot, and may be of another model
-		}
-	}
 }
 
 // explainAhead returns the error for a snapshot that is ahead of this activation's journal. Either a later

@@ -14,8 +14,11 @@ import (
 
 // BuildSegment analyses documents and builds a segment from them. It is pure and meant to run
 // outside the owner's mailbox. Errors wrap [ErrInvalidDocument] or [ErrInvalidVectors].
-func BuildSegment(docs []SegmentDoc) (*Segment, error) {
+func BuildSegment(docs []SegmentDoc) (*Segment, error) { return buildSegment(docs, true) }
+
+func buildSegment(docs []SegmentDoc, withCodes bool) (*Segment, error) {
 	b := newBuilder()
+	b.vectors.omitCodes = !withCodes
 	for i := range docs {
 		if err := b.addDoc(&docs[i]); err != nil {
 			return nil, err

@@ -14,11 +14,13 @@ import (
 // which include dead chunks. No merge exceeds the node's merge budget, so a large index stays in
 // several segments.
 const (
-	tierWidth        = 8       // segments in one tier that trigger a merge
-	maxMergeSegments = 128     // segments in one merge
-	smallSegment     = 16      // chunks; the lowest tier
-	largeSegment     = 1 << 18 // chunks; the largest result of a merge
+	tierWidth    = 8       // segments in one tier that trigger a merge
+	smallSegment = 16      // chunks; the lowest tier
+	largeSegment = 1 << 18 // chunks; the largest result of a merge
 )
+
+// MaxMergeSegments is the most segments that one merge takes.
+const MaxMergeSegments = 128
 
 func tierOf(s *segView) int {
 	live := s.seg.Chunks() - s.dead
@@ -55,7 +57,7 @@ func pickMerge(segs []segView, budget int64) []segView {
 		var picked []segView
 		chunks, bytes := 0, int64(0)
 		for i := range segs {
-			if tierOf(&segs[i]) != tier || len(picked) == maxMergeSegments {
+			if tierOf(&segs[i]) != tier || len(picked) == MaxMergeSegments {
 				continue
 			}
 			s := segs[i].seg
@@ -266,7 +268,7 @@ func pickIdleMerge(segs []segView, budget int64) []segView {
 	}
 	bySize := slices.SortedStableFunc(slices.Values(segs), func(a, b segView) int { return cmp.Compare(a.seg.Chunks(), b.seg.Chunks()) })
 	n, smaller, bytes := 0, 0, int64(0)
-	for i := range min(len(bySize), maxMergeSegments) {
+	for i := range min(len(bySize), MaxMergeSegments) {
 		s := bySize[i].seg
 		if bytes += s.fixedBytes; bytes > budget || smaller+s.Chunks() > largeSegment {
 			break

@@ -68,6 +68,7 @@ func (x *Index) View() *View { return x.view.Load() }
 type Batch struct {
 	Revision uint64     // of the knowledge base after the change
 	Add      []*Segment // each document replaces the live one with its id
+	Append   []*Segment // like Add, and much faster, for documents that the index does not have
 	// Partial is like Add, for only some documents of each segment, by id.
 	Partial map[*Segment][]string
 	// Attach replaces a document only if its live version and attempt are the same, and is ignored
@@ -91,7 +92,7 @@ func (b *Batch) AddDocument(s *Segment, id string) {
 
 // Changes counts the segments and documents that the batch lists.
 func (b *Batch) Changes() int {
-	n := len(b.Add) + len(b.Attach) + len(b.Remove)
+	n := len(b.Add) + len(b.Append) + len(b.Attach) + len(b.Remove)
 	for _, ids := range b.Partial {
 		n += len(ids)
 	}
@@ -115,6 +116,9 @@ func (x *Index) Apply(b Batch) error {
 		for i := range s.docs {
 			e.remove(s.docs[i].id)
 		}
+		e.add(segView{seg: s})
+	}
+	for _, s := range b.Append {
 		e.add(segView{seg: s})
 	}
 	for s, ids := range b.Partial {

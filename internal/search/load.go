@@ -54,6 +54,7 @@ type decoder struct {
 	reserved  reservation
 	omitted   omittedPlanes
 	authentic bool
+	omitCodes bool            // build none for a set that is stored without them
 	digests   bool            // the snapshot is of digestsVersion
 	analyzer  analyzerVersion // the oldest of the segments read so far
 	scratch   [256]byte
@@ -396,7 +397,7 @@ func (d *decoder) vectors(chunks int) vectorSet {
 	case d.err != nil:
 	case shape&hasCodes != 0:
 		d.codes(&v)
-	case shape&hasDigests == 0:
+	case shape&hasDigests == 0 && !d.omitCodes:
 		v.buildCodes(neverStop)
 	}
 	return v

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"errors"
+	"io"
 	"slices"
 	"sort"
 	"time"
@@ -74,6 +75,33 @@ type Segment struct {
 	languages      []string       // of the chunks, sorted, "" included
 	languageChunks map[string]int // chunk count by document language
 	fixedBytes     int64          // memory that cannot be spilled, measured at creation
+}
+
+// WriteSegment builds a segment and writes it as a snapshot. It has no vector codes, since it will be merged once it is read.
+func WriteSegment(w io.Writer, docs []SegmentDoc) error {
+	s, err := buildSegment(docs, false)
+	if err == nil {
+		_, err = (&View{segs: []segView{{seg: s}}}).WriteTo(w)
+	}
+	return err
+}
+
+// ReadSegment reads what [WriteSegment] wrote, which must be [Options.Authentic]. Errors are those of [Load].
+func ReadSegment(r io.Reader) (*Segment, error) {
+	d, v := newDecoder(r), new(View)
+	d.authentic, d.omitCodes = true, true
+	if err := d.run(v); err != nil {
+		return nil, err
+	}
+	if len(v.segs) != 1 || v.HasLegacyTerms() {
+		return nil, ErrVersion
+	}
+	return v.segs[0].seg, nil
+}
+
+// Attempts yields the id and the attempt of each document.
+func (s *Segment) Attempts(yield func(id, attempt string) bool) {
+	(&View{segs: []segView{{seg: s}}}).Attempts(yield)
 }
 
 // Documents returns the number of documents in the segment.

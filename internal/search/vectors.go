@@ -49,7 +49,10 @@ func findVectors(sets []vectorSet, space pipeline.Space, dims int) *vectorSet {
 }
 
 // vectorBuilder gathers vectors in order of chunks.
-type vectorBuilder struct{ sets []vectorSet }
+type vectorBuilder struct {
+	sets      []vectorSet
+	omitCodes bool
+}
 
 // reserve preallocates for embeddings, so that planes of many megabytes are neither copied as they
 // grow nor left oversized.
@@ -102,7 +105,9 @@ func (b *vectorBuilder) finish(stop func() bool) []vectorSet {
 		v.high.shrink()
 		v.low.shrink()
 		v.maxScale = slices.Max(v.scales) // a set is never empty
-		v.buildCodes(stop)
+		if !b.omitCodes {
+			v.buildCodes(stop)
+		}
 	}
 	return b.sets
 }

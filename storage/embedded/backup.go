@@ -30,7 +30,7 @@ var backupQueries = map[string]string{
 	"blobs": `SELECT tenant, id, size, sha256, created, owner_kind, owner_id, note, iif(data IS NULL, NULL,
 		coalesce((SELECT ` + backup.PartsOfSize + ` FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1), 1)) AS parts FROM blobs b`,
 	"blob_parts": `SELECT tenant, id, 0 AS part, data FROM blobs`,
-	"indexes":    `SELECT tenant, kind, id, 1 AS gen, parts, sum, data FROM indexes`,
+	"indexes":    `SELECT tenant, kind, id, 1 AS gen, parts, sum, data FROM indexes WHERE kind NOT LIKE '%/%'`,
 	"index_parts": `SELECT p.tenant, p.kind, p.id, 1 AS gen, p.part, p.data
 		FROM indexes i CROSS JOIN index_parts p USING (tenant, kind, id, gen)`,
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
@@ -250,4 +251,34 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 			id.Tenant, id.Kind, id.ID, row.gen, n)
 	}
 	return s.codec.Open(codec.Parts{Name: "search index of " + id.String(), Inline: row.inline, Count: row.parts, Sum: row.sum, Fetch: fetch}), nil
+}
+
+// IndexShards implements journal.Store.
+func (s *Store) IndexShards(ctx context.Context, id journal.Identity) (names []string, err error) {
+	err = s.read.few(ctx, `SELECT id FROM indexes WHERE tenant = ?1 AND kind = ?2 ORDER BY id`, []any{id.Tenant, id.Shard("").Kind}, func(rows *sql.Rows) error {
+		names = append(names, "")
+		return classify(rows.Scan(&names[len(names)-1]))
+	})
+	return names, err
+}
+
+// ChangeIndexShards implements journal.Store.
+func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
+	if err := s.mayGrow(); err != nil && c.Name != "" {
+		return err
+	}
+	id, sum := f.Identity.Shard(c.Name), int64(s.codec.Sum(c.Data))
+	return s.write(ctx, id.Tenant, 256+len(c.Data), func(t *txn) error {
+		err := checkFence(t, f)
+		for _, name := range append(slices.Clip(c.Remove), c.Name) {
+			if err == nil {
+				err = t.exec(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`, id.Tenant, id.Kind, name)
+			}
+		}
+		if err != nil || c.Name == "" {
+			return err
+		}
+		return t.exec(`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
+			id.Tenant, id.Kind, id.ID, s.newGen(), sum, blob(c.Data))
+	})
 }

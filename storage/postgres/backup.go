@@ -28,7 +28,7 @@ var backupQueries = map[string]string{
 		coalesce((SELECT ` + backup.PartsOfSize + ` FROM objects o WHERE o.tenant = b.tenant AND o.blob = b.id AND state = 1), parts) AS parts
 		FROM blobs b WHERE ready AND NOT deleted`,
 	"blob_parts": `SELECT p.* FROM blob_parts p JOIN blobs b USING (tenant, id) WHERE b.ready AND NOT b.deleted ORDER BY tenant, id, part`,
-	"indexes":    `SELECT tenant, kind, id, 1 AS gen, parts, sum, data FROM indexes`,
+	"indexes":    `SELECT tenant, kind, id, 1 AS gen, parts, sum, data FROM indexes WHERE kind NOT LIKE '%/%'`,
 	"index_parts": `SELECT tenant, kind, id, 1 AS gen, p.part, p.data
 		FROM index_parts p JOIN indexes i USING (tenant, kind, id, gen)`,
 }

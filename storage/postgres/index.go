@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -245,4 +247,34 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 		return part, err
 	}
 	return s.codec.Open(p), nil
+}
+
+// IndexShards implements journal.Store.
+func (s *Store) IndexShards(ctx context.Context, id journal.Identity) ([]string, error) {
+	return collect(ctx, s.bulk.of(id.Tenant), `SELECT id FROM indexes WHERE tenant = $1 AND kind = $2 ORDER BY id`,
+		[]any{id.Tenant, id.Shard("").Kind}, pgx.RowTo[string])
+}
+
+// ChangeIndexShards implements journal.Store. It checks the fence last, so that commits wait for the owner row only briefly.
+func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
+	id := f.Identity.Shard(c.Name)
+	return s.bulk.of(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+		for _, name := range append(slices.Clip(c.Remove), c.Name) {
+			if _, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`, id.Tenant, id.Kind, name); err != nil {
+				return err
+			}
+		}
+		if c.Name != "" {
+			_, err := tx.Exec(ctx, `INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES ($1, $2, $3, nextval('index_gen'), 0, $4, $5)`,
+				id.Tenant, id.Kind, id.ID, int64(s.codec.Sum(c.Data)), blob(c.Data))
+			if err != nil {
+				return err
+			}
+		}
+		tag, err := tx.Exec(ctx, holderRow, fenceArgs(f)...)
+		if err == nil && tag.RowsAffected() == 0 {
+			err = fenced(f)
+		}
+		return err
+	})
 }

@@ -34,18 +34,41 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, src io.Reade
 	if f.Identity.Tenant == "" {
 		return s.Inner.SaveIndexFrom(ctx, f, src, size)
 	}
-	if _, err := s.keysOf(ctx, f.Identity.Tenant); err != nil {
+	r, err := s.sealIndex(ctx, f.Identity, src, size)
+	if err != nil {
 		return err
+	}
+	return s.Inner.SaveIndexFrom(ctx, f, r, int64(indexHead)+framedSize(size))
+}
+
+// ChangeIndexShards implements journal.Store.
+func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
+	if size := int64(len(c.Data)); c.Name != "" {
+		r, err := s.sealIndex(ctx, f.Identity.Shard(c.Name), bytes.NewReader(c.Data), size)
+		if err != nil {
+			return err
+		}
+		c.Data = make([]byte, int64(indexHead)+framedSize(size))
+		if _, err := io.ReadFull(r, c.Data); err != nil {
+			return err
+		}
+	}
+	return s.Inner.ChangeIndexShards(ctx, f, c)
+}
+
+func (s *Store) sealIndex(ctx context.Context, id journal.Identity, src io.Reader, size int64) (io.Reader, error) {
+	if _, err := s.keysOf(ctx, id.Tenant); err != nil {
+		return nil, err
 	}
 	head := make([]byte, headLen+indexNumber, indexHead)
 	head[0], head[1] = codec.SealedMark, formatOne
 	if _, err := rand.Read(head[headLen:]); err != nil {
-		return fmt.Errorf("sealed: number of an index: %w", err)
+		return nil, fmt.Errorf("sealed: number of an index: %w", err)
 	}
 	head = binary.LittleEndian.AppendUint64(head, uint64(size))
-	r := &indexSealer{s: s, ctx: ctx, tenant: f.Identity.Tenant, thing: indexThing(f.Identity, head), src: src, size: size,
+	r := &indexSealer{s: s, ctx: ctx, tenant: id.Tenant, thing: indexThing(id, head), src: src, size: size,
 		left: frames(size), plain: make([]byte, min(frameSize, size)), out: head}
-	return s.Inner.SaveIndexFrom(ctx, f, r, int64(indexHead)+framedSize(size))
+	return r, nil
 }
 
 // indexSealer reads an index as it is stored.

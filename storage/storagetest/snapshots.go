@@ -3,6 +3,7 @@ package storagetest
 import (
 	"bytes"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -74,6 +75,7 @@ func snapshotBeyondHead(t *testing.T, s *suite) {
 func indexPromises() []promise {
 	return []promise{
 		{"IndexComesBackAsItWas", indexComesBack},
+		{"N5_I3_ShardsAreFencedReplacedAndErased", indexShards},
 		{"LargeIndexIsReplacedAsAWhole", largeIndexReplaced},
 	}
 }
@@ -243,4 +245,30 @@ func eraseLeavesNeighbours(t *testing.T, s *suite) {
 	if len(due) != len(neighbours) {
 		t.Fatalf("%d wake-ups left, want %d", len(due), len(neighbours))
 	}
+}
+
+func indexShards(t *testing.T, s *suite) {
+	id, data := grain("acme", "notes"), noise(1, 300<<10)
+	stale, _, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "n1"})
+	must(t, err)
+	f, _, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "n1"})
+	must(t, err)
+	want := func(id journal.Identity, names ...string) {
+		t.Helper()
+		if got, err := s.Journal.IndexShards(s.ctx, id); err != nil || !slices.Equal(got, names) {
+			t.Fatalf("shards of %s: %v, %v; want %v", id, got, err, names)
+		}
+	}
+	for _, c := range []journal.ShardChange{{Name: "c"}, {Name: "b"}, {Name: "a"}, {Name: "d"}, {Remove: []string{"d"}}, {Remove: []string{"b"}, Name: "a", Data: data}} {
+		must(t, s.Journal.ChangeIndexShards(s.ctx, f, c))
+	}
+	wantErr(t, "a previous owner's shard", s.Journal.ChangeIndexShards(s.ctx, stale, journal.ShardChange{Remove: []string{"a"}, Name: "e"}), journal.ErrFenced)
+	want(id, "a", "c")
+	want(grain("other", "notes"))
+	want(grain("acme", "note"))
+	if got, err := s.Journal.LoadIndex(s.ctx, id.Shard("a")); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("read %d bytes of a shard: %v", len(got), err)
+	}
+	must(t, s.Journal.Erase(s.ctx, f))
+	want(id)
 }

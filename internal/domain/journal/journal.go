@@ -60,6 +60,18 @@ type Identity struct {
 // String returns kind/tenant/id, for logs.
 func (i Identity) String() string { return i.Kind + "/" + i.Tenant + "/" + i.ID }
 
+// Shard returns the identity under which [Store.OpenIndex] reads a shard of the grain's index.
+func (i Identity) Shard(name string) Identity {
+	return Identity{Kind: i.Kind + "/" + i.ID, Tenant: i.Tenant, ID: name}
+}
+
+// ShardChange removes shards of an index by name, and then stores one, unless Name is empty.
+type ShardChange struct {
+	Remove []string
+	Name   string
+	Data   []byte
+}
+
 // HeldError reports how long an acquisition must wait for the previous owner's lease. The wait
 // ends early if that owner releases the grain, leaves the cluster or is evicted.
 type HeldError struct {
@@ -246,6 +258,10 @@ type Store interface {
 	// index is damaged or replaced during the read, the reader fails with ErrCorrupt, at the
 	// latest at the end.
 	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
+	// IndexShards lists the names of the shards of the grain's index, in order. Backups omit shards.
+	IndexShards(ctx context.Context, id Identity) ([]string, error)
+	// ChangeIndexShards applies a change atomically, under the fence.
+	ChangeIndexShards(ctx context.Context, f Fence, c ShardChange) error
 	// PurgeDeleted removes the remaining bytes of the grain's deleted blobs and replaced indexes, and
 	// of the tenant's deleted blobs that no grain claimed. It completes interrupted deletions. Open
 	// readers of those blobs, on any node, fail with ErrNotFound after what they have buffered.

@@ -1,6 +1,9 @@
 package kb
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // Documents is the part of a [KB] that holds its documents, with their indexes, totals, expiry and processing
 // rules. How they are stored is private to this file: others use lookups, iterators and [Documents.View].
@@ -34,6 +37,12 @@ func (v View) Len() int { return len(v.list) }
 
 // All visits the documents in order of creation.
 func (v View) All(yield func(*Document) bool) { slices.Values(v.list)(yield) }
+
+// Between visits the documents whose CreatedSeq is from first to last.
+func (v View) Between(first, last int64) iter.Seq[*Document] {
+	ds := Documents{list: v.list}
+	return slices.Values(v.list[ds.indexAtSeq(first):ds.indexAtSeq(last+1)])
+}
 
 // get returns a document, or nil.
 func (ds *Documents) get(id string) *Document {

@@ -1,0 +1,125 @@
+package actors_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"granary.dev/granary/internal/testsize"
+)
+
+// shards returns the stored shards of the index, decompressed, by name.
+func (w *world) shards() map[string]string {
+	names, err := w.disk.IndexShards(w.t.Context(), identity("notes"))
+	decoder, _ := zstd.NewReader(nil)
+	defer decoder.Close()
+	out := make(map[string]string)
+	for _, name := range names {
+		packed, readErr := w.disk.LoadIndex(w.t.Context(), identity("notes").Shard(name))
+		plain, decodeErr := decoder.DecodeAll(packed, nil)
+		out[name], err = string(plain), errors.Join(err, readErr, decodeErr)
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return out
+}
+
+func (w *world) shardsWith(word string) (n int) {
+	for _, content := range w.shards() {
+		if strings.Contains(content, word) {
+			n++
+		}
+	}
+	return n
+}
+
+func TestErasureRewritesOnlyTheShardOfItsDocument_N5_I3(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8, largeIndex: 96}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 120)()
+		time.Sleep(20 * time.Second)
+		before := w.shards()
+		if len(before) != 20 || w.shardsWith("day50x") != 1 {
+			t.Fatalf("%d shards", len(before))
+		}
+		w.faults.on("Append", func(o op, do func() error) error {
+			if carrying("document.deleted")(o) && w.shardsWith("day50x") > 0 {
+				t.Error("the receipt precedes the erasure")
+			}
+			return do()
+		})
+		c.do(c.remove("note50"))
+		time.Sleep(20 * time.Second)
+		changed := w.shards()
+		maps.DeleteFunc(changed, func(name, content string) bool { return before[name] == content })
+		if len(changed) != 1 || w.shardsWith("day50x") != 0 || w.shardsWith("day51x") != 1 {
+			t.Errorf("%d shards changed", len(changed))
+		}
+		w.crash()
+		reads := w.faults.count("VectorsByHash")
+		c.wantNotes(0, 120, 50)
+		c.wantNearest("the note of day51x")
+		if n := w.faults.count("VectorsByHash") - reads; n > 0 {
+			t.Errorf("the load read vectors %d times", n)
+		}
+		c.do(c.deleteKB())
+		if time.Sleep(time.Minute); len(w.shards()) > 0 {
+			t.Error("shards outlive their knowledge base")
+		}
+	})
+}
+
+// Whatever the shards lack or have outdated, a load gives the current documents, and no shard has erased text.
+func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(testsize.Of(20, 2)) {
+		bubble(t, setup{children: 4, slots: 8, largeIndex: 64, waker: true}, func(t *testing.T, w *world) {
+			c, r := w.created("notes"), rand.New(rand.NewPCG(seed, 0))
+			c.queueNotes(w, 0, 70)()
+			c.wantNotes(0, 70)
+			words := make(map[string][]string) // of each version, by document
+			for i := range 70 {
+				words[fmt.Sprint("note", i)] = []string{fmt.Sprintf("day%dx", i)}
+			}
+			for step := range 80 {
+				switch id, op := fmt.Sprint("note", r.IntN(90)), r.IntN(12); {
+				case op == 0:
+					w.crash()
+				case op == 1:
+					w.restart()
+				case op < 4:
+					time.Sleep(5 * time.Second)
+				case op < 7 && words[id] != nil:
+					receipts := w.count("notes", "document.deleted")
+					for c.do(c.remove(id)); w.count("notes", "document.deleted") == receipts; {
+						time.Sleep(100 * time.Millisecond)
+					}
+					if slices.ContainsFunc(words[id], func(word string) bool { return w.shardsWith(word) > 0 }) {
+						t.Fatalf("seed %d, step %d: a shard has text of %s", seed, step, id)
+					}
+					delete(words, id)
+				default:
+					words[id] = append(words[id], fmt.Sprintf("step%dx", step))
+					c.version(id, words[id][len(words[id])-1])
+				}
+			}
+			if w.restart(); len(w.shards()) == 0 {
+				t.Fatalf("seed %d: no shards", seed)
+			}
+			for id, all := range words {
+				if c.wantWord(all[len(all)-1], fmt.Sprint(id, "@", len(all))); len(all) > 1 {
+					c.wantWord(all[0])
+				}
+			}
+		})
+	}
+}

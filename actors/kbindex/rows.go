@@ -1,0 +1,108 @@
+package kbindex
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"granary.dev/granary/actors/internal/storeio"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search"
+)
+
+// From manyDocuments on, documents of up to fewChunks are read together.
+const (
+	manyDocuments = 32
+	fewChunks     = 16
+)
+
+// readDocuments reads chunks and vectors from the store, and records each document as loaded or corrupt.
+func (l *loader) readDocuments(ctx context.Context, docs []*kb.Document) ([]search.SegmentDoc, error) {
+	small, err := l.readSmall(ctx, docs)
+	if err != nil && !errors.Is(err, journal.ErrCorrupt) { // reading them one by one finds the corrupt one
+		return nil, err
+	}
+	out := make([]search.SegmentDoc, 0, len(docs))
+	for _, d := range docs {
+		doc, ok := small[d]
+		if !ok {
+			if doc, err = l.readDocument(ctx, d); errors.Is(err, journal.ErrCorrupt) {
+				l.corrupt[d.ID] = keyOf(d, l.model)
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		out, l.loaded[d.ID] = append(out, doc), keyOf(d, l.model)
+	}
+	return out, nil
+}
+
+// readSmall reads the small documents with one query for their chunks, and one for the vectors of each model.
+func (l *loader) readSmall(ctx context.Context, docs []*kb.Document) (map[*kb.Document]search.SegmentDoc, error) {
+	out, counts := make(map[*kb.Document]search.SegmentDoc), make(map[string]int)
+	for _, d := range docs {
+		if d.Live.Chunks <= fewChunks {
+			counts[d.Live.Attempt] = d.Live.Chunks
+		}
+	}
+	if len(counts) < manyDocuments {
+		return out, nil
+	}
+	rows, err := storeio.ReadAttempts(ctx, l.cfg.Chunks, l.scope, counts)
+	if err != nil {
+		return nil, err
+	}
+	byModel, vectors := make(map[string][]journal.Chunk), make(map[string][]pipeline.Embedding)
+	for _, d := range docs {
+		if l.needsVectors(d) {
+			byModel[d.Live.Model] = append(byModel[d.Live.Model], rows[d.Live.Attempt]...)
+		}
+	}
+	for model, all := range byModel {
+		if vectors[model], err = storeio.ReadEmbeddings(ctx, l.cfg.Chunks, l.scope, model, all); err != nil {
+			return nil, err
+		}
+	}
+	for _, d := range docs {
+		switch own, rest := rows[d.Live.Attempt], vectors[d.Live.Model]; {
+		case own == nil:
+		case l.needsVectors(d):
+			out[d], vectors[d.Live.Model] = l.segmentDoc(d, own, rest[:len(own)]), rest[len(own):]
+		default:
+			out[d] = l.segmentDoc(d, own, nil)
+		}
+	}
+	return out, nil
+}
+
+// readDocument reads a document's chunks and vectors from the store.
+func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.SegmentDoc, error) {
+	rows, err := storeio.ReadChunks(ctx, l.cfg.Chunks, l.scope, d.Live.Attempt)
+	if err != nil {
+		return search.SegmentDoc{}, err
+	}
+	if len(rows) != d.Live.Chunks {
+		return search.SegmentDoc{}, fmt.Errorf("%w: attempt %s has %d chunks, the journal says %d",
+			journal.ErrCorrupt, d.Live.Attempt, len(rows), d.Live.Chunks)
+	}
+	var embeddings []pipeline.Embedding
+	if l.needsVectors(d) {
+		embeddings, err = storeio.ReadEmbeddings(ctx, l.cfg.Chunks, l.scope, d.Live.Model, rows)
+	}
+	return l.segmentDoc(d, rows, embeddings), err
+}
+
+func (l *loader) needsVectors(d *kb.Document) bool {
+	return HasVectors(d, l.model) && (!l.externalVectors || l.model.IsInterim(d))
+}
+
+func (l *loader) segmentDoc(d *kb.Document, rows []journal.Chunk, embeddings []pipeline.Embedding) search.SegmentDoc {
+	doc := storeio.SegmentDoc(d, d.Live.Version, d.Live.Attempt, d.Live.Content, storeio.PipelineChunks(rows), embeddings)
+	if l.rescored != nil {
+		doc.RescoringVectors = l.rescored.RescoringVectors(d.ID, d.Live.Attempt)
+	}
+	return doc
+}
