@@ -99,7 +99,8 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	if err := g.kb.Exists(); err != nil {
 		return decision{}, err
 	}
-	visit, err := kbread.Iterate(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
+	lister := newLister(g)
+	visit, err := lister.Iterate(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
 	if err != nil {
 		return decision{}, err
 	}
@@ -109,7 +110,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	}
 	edit := kb.MetadataEdit{Remove: r.GetRemoveMetadata()}
 	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
-	selected, out := newLister(g).Select(r), &granaryv1.BatchChangeDocumentsResponse{}
+	selected, out := lister.Select(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
 	var bytes int
 	for d := range visit {

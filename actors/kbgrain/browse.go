@@ -3,6 +3,7 @@ package kbgrain
 import (
 	"cmp"
 	"context"
+	"iter"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -10,55 +11,81 @@ import (
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// listDocuments returns a page of documents. A long filter over many documents takes seconds, so it is
-// evaluated off the mailbox first. Only documents that change meanwhile are evaluated on it.
+// maxListedOnMailbox is the number of documents up to which a list without a filter is made on the mailbox.
+const maxListedOnMailbox = 10_000
+
+// listDocuments returns a page of documents. A long filter or many documents can take seconds, so such a list is made
+// off the mailbox, from the documents as they are now.
 func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
-	filter, err := retrieval.ParseDocumentFilter(m.GetListDocuments().GetFilter(), m.GetHeader())
-	if err != nil {
-		g.reply(c, wire.ErrorReply(err))
-		return
-	}
-	var evaluated map[*kb.Document]bool // documents are immutable, so a changed one has another address
-	list := ifExists(fromState(func(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
-		out, err := newLister(g).List(m.GetListDocuments(), func(d *kb.Document) bool {
-			matches, known := evaluated[d]
-			return matches || !known && kbread.MatchesFilter(filter, d)
-		})
-		if err != nil {
-			return wire.ErrorReply(err)
+	r, out := m.GetListDocuments(), &granaryv1.ListDocumentsResponse{Revision: g.Head()}
+	filter, err := retrieval.ParseDocumentFilter(r.GetFilter(), m.GetHeader())
+	slow := filter != nil || g.kb.Documents.Len() > maxListedOnMailbox
+	var l *kbread.Lister
+	var visit iter.Seq[*kb.Document]
+	g.asCaller(m, func() {
+		if l = newLister(g); slow {
+			l.Docs, l.State = g.kb.Documents.View(), g.ensureWork().progress.frozenStates()
 		}
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
+		if err == nil {
+			visit, err = l.Iterate(g.kb, r)
+		}
+		if !r.GetCount() && r.GetBatch() != "" {
+			out.StateCounts = kbread.CountBatch(g.kb, r.GetBatch())
+		}
+	})
+	var page kbread.Page
+	list := func(ctx context.Context) error {
+		if err == nil {
+			page, err = l.List(r, visit, func(d *kb.Document) bool {
+				return filter == nil || cmp.Or(ctx.Err(), c.Context().Err()) == nil && kbread.MatchesFilter(filter, d)
+			})
+		}
+		return cmp.Or(ctx.Err(), c.Context().Err())
+	}
+	reply := ifExists(fromState(func(g *kbGrain, _ *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+		return pageReply(g, out, page, err)
 	}))
-	if filter == nil {
-		list(g, c, m)
+	if !slow {
+		_ = list(c.Context()) // without a filter, the page is complete in any case
+		reply(g, c, m)
 		return
 	}
-	docs, tasks := g.kb.Documents.View(), &g.ensureWork().tasks
-	stop := context.AfterFunc(tasks.ctx, func() { c.Reply(nil, grain.MovedError()) })
-	tasks.run(func(ctx context.Context) error {
-		evaluated = make(map[*kb.Document]bool, docs.Len())
-		for d := range docs.All {
-			if err := cmp.Or(ctx.Err(), c.Context().Err()); err != nil {
-				return err
-			}
-			evaluated[d] = kbread.MatchesFilter(filter, d)
-		}
-		return nil
-	}, func(err error) {
+	stop := context.AfterFunc(g.work.tasks.ctx, func() { c.Reply(nil, grain.MovedError()) })
+	g.work.tasks.run(list, func(err error) {
 		switch {
 		case !stop():
 		case err != nil:
 			c.Reply(nil, err)
 		case g.admit(c, m):
-			list(g, c, m)
+			reply(g, c, m)
 		}
 	})
 }
 
+// pageReply completes a response. It omits the documents that were deleted or hidden while the page was made.
+func pageReply(g *kbGrain, out *granaryv1.ListDocumentsResponse, page kbread.Page, err error) *nodev1.KnowledgeBaseReply {
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
+	if out.NextPageToken = page.NextPageToken; page.StateCounts != nil {
+		out.StateCounts = page.StateCounts
+	}
+	for _, d := range page.Documents {
+		if now, err := g.kb.Find(d.ID); err == nil && now.CreatedSeq == d.CreatedSeq {
+			out.Documents = append(out.Documents, g.documentProto(d))
+		}
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Documents{Documents: out}}
+}
+
+// newLister returns a lister for the current caller, for use until the next event.
 func newLister(g *kbGrain) *kbread.Lister {
-	return &kbread.Lister{KB: g.kb, Revision: g.Head(), Now: g.cfg.Now(), State: g.visibleState, Proto: g.documentProto}
+	hides, retention, now := g.kb.Access.Detached(), g.kb.Documents.Retention(), g.cfg.Now()
+	return &kbread.Lister{Docs: g.kb.Documents.Borrow(), State: g.visibleState,
+		Hides: func(d *kb.Document) bool { return hides(d) || retention.ExpiredAt(d, now) }}
 }
 
 // suggest completes what a user is typing.

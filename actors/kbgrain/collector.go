@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// sweepTimeout bounds how long runs wait for a sweep.
+// sweepTimeout bounds how long runs wait for a sweep, for each 100,000 documents.
 const sweepTimeout = 10 * time.Second
 
 // sweepState records whether this activation has looked for the leftovers of earlier ones.
@@ -187,11 +187,15 @@ func (c *collector) sweep() {
 		})
 		return
 	}
-	keep, deleting := c.referencedAttempts()
+	docs, building := c.kb.Documents.View(), c.rebuilder.uncommittedAttempts()
+	var deleting []*kb.Document
 	scope, fence := c.scope(), c.Fence()
 	var garbage kb.Garbage
 	c.tasks.run(func(ctx context.Context) (err error) {
+		var keep map[string]bool
+		keep, deleting = referencedAttempts(docs, building)
 		garbage, err = c.listLeftovers(ctx, scope, keep, fence)
+		garbage.Blobs = unreferenced(docs, garbage.Blobs) // usually leaves none to check on the mailbox
 		return err
 	}, func(err error) {
 		c.sweeping = false
@@ -204,24 +208,32 @@ func (c *collector) sweep() {
 		}
 		c.state.done = true
 		c.eraser.requeue(deleting)
-		garbage.Blobs = c.unreferenced(garbage.Blobs)
+		garbage.Blobs = unreferenced(c.kb.Documents.Borrow(), garbage.Blobs)
 		c.collect(garbage)
 		c.eraser.startBatch()
 	})
 }
 
 // unreferenced filters blobs down to those that no document refers to.
-func (c *collector) unreferenced(blobs []string) []string {
+func unreferenced(docs kb.View, blobs []string) (rest []string) {
 	if len(blobs) == 0 {
 		return nil
 	}
-	keep := make(map[string]bool)
-	for d := range c.kb.Documents.All {
+	blobs = slices.Compact(slices.Sorted(slices.Values(blobs)))
+	used := make([]bool, len(blobs))
+	for d := range docs.All {
 		for _, b := range sourcesOf(d) {
-			keep[b] = true
+			if at, found := slices.BinarySearch(blobs, b); found {
+				used[at] = true
+			}
 		}
 	}
-	return slices.DeleteFunc(blobs, func(b string) bool { return keep[b] })
+	for i, b := range blobs {
+		if !used[i] {
+			rest = append(rest, b)
+		}
+	}
+	return rest
 }
 
 // sourcesOf returns the blobs of a document, also while it is being deleted.
@@ -240,12 +252,12 @@ func (c *collector) listSources(ctx context.Context) ([]string, error) {
 }
 
 // referencedAttempts returns the attempts that documents and builds refer to, and the documents being deleted.
-func (c *collector) referencedAttempts() (attempts map[string]bool, deleting []*kb.Document) {
-	attempts = make(map[string]bool)
-	for _, a := range c.rebuilder.uncommittedAttempts() {
+func referencedAttempts(docs kb.View, building []string) (attempts map[string]bool, deleting []*kb.Document) {
+	attempts = make(map[string]bool, docs.Len())
+	for _, a := range building {
 		attempts[a] = true
 	}
-	for d := range c.kb.Documents.All {
+	for d := range docs.All {
 		if d.State == kb.StateDeleting {
 			deleting = append(deleting, d)
 			for _, a := range d.Deletion().Garbage.Attempts {
@@ -263,7 +275,7 @@ func (c *collector) referencedAttempts() (attempts map[string]bool, deleting []*
 // listLeftovers lists the stored attempts that are not in keep, and all sources. It runs off the mailbox, and
 // first waits for this node's runs that may still be writing.
 func (c *collector) listLeftovers(ctx context.Context, scope journal.Scope, keep map[string]bool, fence journal.Fence) (garbage kb.Garbage, err error) {
-	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, sweepTimeout*time.Duration(1+len(keep)/100_000))
 	defer cancel()
 	if err := c.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchOtherAttempts(scope, keep)); err != nil {
 		return garbage, err

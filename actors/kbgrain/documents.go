@@ -25,9 +25,7 @@ func (g *kbGrain) getDocument(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBase
 // allocate, because lists call it for every document.
 func (g *kbGrain) visibleState(d *kb.Document) kb.DocumentState {
 	if g.work != nil {
-		if p := g.work.progress.find(d); p != nil {
-			return p.state
-		}
+		return g.work.progress.state(d)
 	}
 	return d.State
 }

@@ -38,7 +38,7 @@ func (b *base) externalModels() []string {
 
 // referencedPoints returns the attempts whose vectors the external store must keep. Previous versions are not among them.
 func (c *collector) referencedPoints() map[string]bool {
-	needed, _ := c.referencedAttempts()
+	needed, _ := referencedAttempts(c.kb.Documents.Borrow(), c.rebuilder.uncommittedAttempts())
 	for d := range c.kb.Documents.All {
 		for _, previous := range kb.GarbageBetween(d, d.WithoutHistory()).Attempts {
 			delete(needed, previous)

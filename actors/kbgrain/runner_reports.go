@@ -2,6 +2,7 @@ package kbgrain
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -289,6 +290,19 @@ func (t *progressTracker) find(d *kb.Document) *progress {
 		}
 	}
 	return nil
+}
+
+// state returns a document's state, including the stages that only a run knows.
+func (t *progressTracker) state(d *kb.Document) kb.DocumentState {
+	if p := t.find(d); p != nil {
+		return p.state
+	}
+	return d.State
+}
+
+// frozenStates returns [progressTracker.state] as of now, for another goroutine.
+func (t *progressTracker) frozenStates() func(*kb.Document) kb.DocumentState {
+	return (&progressTracker{byDocument: maps.Clone(t.byDocument)}).state
 }
 
 // cursor returns the current position as activation and tick.

@@ -105,7 +105,7 @@ func (w *shardWriter) rangeAround(created int64) shard {
 func (w *shardWriter) writeRange(ctx context.Context, part shard) (next int64, err error) {
 	var docs []*kb.Document
 	s := shard{first: part.first}
-	for d := range w.docs.Between(part.first, part.last) {
+	for d := range w.docs.Between(part.first, part.last).All {
 		if !retrieval.IsSearchable(d) || d.Live.Chunks > maxShardedChunks {
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -18,55 +17,40 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Lister lists the documents of a knowledge base. It reads the grain's state, so it must run on the mailbox.
+// Lister lists documents as one caller sees them.
 type Lister struct {
-	KB       *kb.KB
-	Revision int64
-	Now      time.Time                           // decides which documents have expired
-	State    func(*kb.Document) kb.DocumentState // as clients see it
-	Proto    func(*kb.Document) *granaryv1.Document
+	Docs  kb.View
+	Hides func(*kb.Document) bool             // by access rules or expiry
+	State func(*kb.Document) kb.DocumentState // as clients see it
 }
 
-// List returns a page of documents, in order of creation or sorted by a field.
-// inFilter applies the request's filter expression.
-func (l *Lister) List(r *granaryv1.ListDocumentsRequest, inFilter func(*kb.Document) bool) (*granaryv1.ListDocumentsResponse, error) {
-	matches := l.listFilter(r)
+// Page is a page of a list.
+type Page struct {
+	Documents     []*kb.Document
+	NextPageToken string
+	StateCounts   map[string]int64 // only if the request asks to count
+}
+
+// List returns a page of documents, in order of creation or sorted by a field. visit is the result of
+// [Lister.Iterate], and inFilter applies the request's filter expression.
+func (l *Lister) List(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document], inFilter func(*kb.Document) bool) (out Page, err error) {
+	matches, inState := l.listFilter(r), l.stateFilter(r.GetStates())
 	listed := func(d *kb.Document) bool { return matches(d) && inFilter(d) }
-	out, err := l.requestedPage(r, listed)
-	if err != nil {
-		return nil, err
-	}
-	switch {
-	case r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != "" || r.GetOrderBy() != ""):
-		out.StateCounts = l.listPage(r, l.KB.Documents.All, listed).GetStateCounts() // includes earlier pages
-	case !r.GetCount() && r.GetBatch() != "":
-		out.StateCounts = CountBatch(l.KB, r.GetBatch())
-	}
-	return out, nil
-}
-
-func (l *Lister) requestedPage(r *granaryv1.ListDocumentsRequest, listed func(*kb.Document) bool) (*granaryv1.ListDocumentsResponse, error) {
 	if r.GetOrderBy() == "" {
-		visit, err := Iterate(l.KB, r)
-		if err != nil {
-			return nil, err
-		}
-		return l.listPage(r, visit, listed), nil
+		out = l.listPage(r, visit, listed)
+	} else {
+		out.Documents, out.NextPageToken, err = sortedPage(l.Docs, r, func(d *kb.Document) bool { return inState(d) && listed(d) })
 	}
-	inState := l.stateFilter(r.GetStates())
-	page, token, err := sortedPage(l.KB, r, func(d *kb.Document) bool { return inState(d) && listed(d) })
-	out := &granaryv1.ListDocumentsResponse{Revision: l.Revision, NextPageToken: token}
-	for _, d := range page {
-		out.Documents = append(out.Documents, l.Proto(d))
+	if err == nil && r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != "" || r.GetOrderBy() != "") {
+		out.StateCounts = l.listPage(r, l.Docs.All, listed).StateCounts // includes earlier pages
 	}
 	return out, err
 }
 
 // listPage fills a page and counts by state in a single pass. With many documents, memory access dominates the time.
-func (l *Lister) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document], listed func(*kb.Document) bool) *granaryv1.ListDocumentsResponse {
+func (l *Lister) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document], listed func(*kb.Document) bool) (out Page) {
 	inState := l.stateFilter(r.GetStates())
 	size, skip := wire.PageSize(r.GetPageSize(), 1000), r.GetSkip()
-	out := &granaryv1.ListDocumentsResponse{Revision: l.Revision}
 	var counts [kb.StateDeleting + 1]int64
 	var last int64
 	for d := range visit {
@@ -75,11 +59,11 @@ func (l *Lister) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.
 		}
 		counts[l.State(d)]++
 		switch {
-		case out.GetNextPageToken() != "" || !inState(d):
+		case out.NextPageToken != "" || !inState(d):
 		case skip > 0:
 			skip--
 		case len(out.Documents) < size:
-			out.Documents, last = append(out.Documents, l.Proto(d)), d.CreatedSeq
+			out.Documents, last = append(out.Documents, d), d.CreatedSeq
 		default:
 			if out.NextPageToken = wire.FormatPageToken("d", last); !r.GetCount() {
 				return out
@@ -101,7 +85,7 @@ func (l *Lister) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.
 func (l *Lister) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document) bool {
 	hashes, hasPart := setOf(r.GetSha256()), substringMatcher(r.GetNameContains())
 	return func(d *kb.Document) bool {
-		if d.State == kb.StateDeleting || l.KB.Access.Hides(d) || l.KB.Documents.Expired(d, l.Now) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
+		if d.State == kb.StateDeleting || l.Hides(d) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {
@@ -120,9 +104,11 @@ func (l *Lister) stateFilter(states []granaryv1.DocumentState) func(*kb.Document
 }
 
 // Iterate iterates over the candidates for a list, in its order, starting after its page token or cursor.
-func Iterate(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document], error) {
+// Call it on the mailbox; the iterator reads only Docs.
+func (l *Lister) Iterate(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document], error) {
 	var from int64
 	switch {
+	case r.GetOrderBy() != "": // has tokens of its own
 	case r.GetPageToken() != "":
 		var ok bool
 		if from, ok = wire.ParsePageToken(r.GetPageToken(), "d"); !ok {
@@ -141,14 +127,12 @@ func Iterate(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document
 		}
 	}
 	if r.GetOrder() != granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST {
-		return func(yield func(*kb.Document) bool) { k.Documents.After(max(from, first-1), yield) }, nil
+		return l.Docs.Between(max(min(from, math.MaxInt64-1)+1, first), math.MaxInt64).All, nil
 	}
 	if from == 0 {
 		from = math.MaxInt64
 	}
-	return func(yield func(*kb.Document) bool) {
-		k.Documents.Before(from, func(d *kb.Document) bool { return d.CreatedSeq >= first && yield(d) })
-	}, nil
+	return l.Docs.Between(first, from-1).Backward, nil
 }
 
 // substringMatcher returns a case-insensitive substring test. All calls share one buffer.

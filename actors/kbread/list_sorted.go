@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -152,7 +151,7 @@ func parseSortToken(token string) (k sortKey, ok bool) {
 }
 
 // sortedPage returns the page of the matching documents that a request with order_by asks for.
-func sortedPage(k *kb.KB, r *granaryv1.ListDocumentsRequest, match func(*kb.Document) bool) (page []*kb.Document, nextToken string, err error) {
+func sortedPage(docs kb.View, r *granaryv1.ListDocumentsRequest, match func(*kb.Document) bool) (page []*kb.Document, nextToken string, err error) {
 	order, err := parseOrder(r)
 	if err != nil {
 		return nil, "", err
@@ -167,9 +166,9 @@ func sortedPage(k *kb.KB, r *granaryv1.ListDocumentsRequest, match func(*kb.Docu
 	}
 	size, skip := wire.PageSize(r.GetPageSize(), 1000), int(r.GetSkip())
 	top := topk.New(skip+size+1, func(a, b entry) int { return order.compare(a.sortKey, b.sortKey) })
-	visit := k.Documents.All
+	visit := docs.All
 	if order.descending { // values often rise with time, and the selector is fastest if the best come first
-		visit = func(yield func(*kb.Document) bool) { k.Documents.Before(math.MaxInt64, yield) }
+		visit = docs.Backward
 	}
 	for d := range visit {
 		if !match(d) {

@@ -29,6 +29,15 @@ func (ac *Access) IsRestricted() bool { return ac.viewer != nil && ac.InUse() }
 // Hides reports whether the current reader may not see a document. It is false for nil.
 func (ac *Access) Hides(d *Document) bool { return ac.hidesRule(d.Access()) }
 
+// Detached returns [Access.Hides] for the current reader and rules. Another goroutine may use it, also after [Access.As].
+func (ac *Access) Detached() (hides func(*Document) bool) {
+	var frozen Access
+	if ac.viewer != nil {
+		frozen = Access{viewer: &viewer{reader: ac.viewer.reader}, state: &accessState{policy: ac.Policy()}}
+	}
+	return frozen.Hides
+}
+
 // HidesVersion reports whether the current reader may not see the text of one version of a document.
 func (ac *Access) HidesVersion(d *Document, version int64) bool {
 	return ac.hidesRule(d.AccessAt(version))

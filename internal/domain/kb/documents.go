@@ -1,8 +1,8 @@
 package kb
 
 import (
-	"iter"
 	"slices"
+	"sort"
 )
 
 // Documents is the part of a [KB] that holds its documents, with their indexes, totals, expiry and processing
@@ -32,16 +32,25 @@ type View struct{ list []*Document }
 // View returns the documents as they are now.
 func (ds *Documents) View() View { return View{slices.Clone(ds.list)} }
 
+// Borrow is like [Documents.View] and costs nothing, but is valid only until the next event.
+func (ds *Documents) Borrow() View { return View{ds.list} }
+
 // Len counts the documents, including those that are being deleted.
 func (v View) Len() int { return len(v.list) }
 
 // All visits the documents in order of creation.
 func (v View) All(yield func(*Document) bool) { slices.Values(v.list)(yield) }
 
-// Between visits the documents whose CreatedSeq is from first to last.
-func (v View) Between(first, last int64) iter.Seq[*Document] {
-	ds := Documents{list: v.list}
-	return slices.Values(v.list[ds.indexAtSeq(first):ds.indexAtSeq(last+1)])
+// Between returns the documents whose CreatedSeq is from first to last.
+func (v View) Between(first, last int64) View {
+	from := sort.Search(len(v.list), func(i int) bool { return v.list[i].CreatedSeq >= first })
+	to := sort.Search(len(v.list), func(i int) bool { return v.list[i].CreatedSeq > last })
+	return View{v.list[from:max(from, to)]}
+}
+
+// Backward visits the documents, the newest first.
+func (v View) Backward(yield func(*Document) bool) {
+	slices.Backward(v.list)(func(_ int, d *Document) bool { return yield(d) })
 }
 
 // get returns a document, or nil.
@@ -292,16 +301,6 @@ func (ds *Documents) All(yield func(*Document) bool) {
 // yield says stop.
 func (ds *Documents) After(seq int64, yield func(*Document) bool) {
 	for _, d := range ds.list[ds.indexAtSeq(seq+1):] {
-		if !yield(d) {
-			return
-		}
-	}
-}
-
-// Before visits the documents created before a sequence number, the newest first, until
-// yield says stop.
-func (ds *Documents) Before(seq int64, yield func(*Document) bool) {
-	for _, d := range slices.Backward(ds.list[:ds.indexAtSeq(seq)]) {
 		if !yield(d) {
 			return
 		}
