@@ -3,7 +3,6 @@ package kbgrain
 import (
 	"context"
 	"errors"
-	"strconv"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -92,7 +91,7 @@ func (b *batcher) start(n kb.PendingStage) bool {
 // take moves documents from the queue to the batch, and returns the events that start them.
 func (b *batcher) take(run *batchRun) (events []kb.Event) {
 	r := b.runner
-	prefix := ids.NewAttempt(r.scope()) // with a common prefix, the attempts share pages of the store's indexes
+	nextAttempt := ids.NewAttempts(r.scope())
 	bytes, chunks := int64(maxBatchBytes), r.cfg.Pipeline.ChunksPerBatch(r.cfg.Models.Of(r.kb).Ingest().Name())
 	for ; run.active < maxBatchDocuments && bytes > 0 && chunks > 0; run.active++ {
 		id, _ := r.queue.Peek(run.stage)
@@ -100,7 +99,7 @@ func (b *batcher) take(run *batchRun) (events []kb.Event) {
 		if !b.accepts(d, run.stage) {
 			break
 		}
-		started, _ := r.kb.Documents.Start(id, prefix+strconv.FormatInt(int64(run.active), 36)) // cannot fail for an accepted document
+		started, _ := r.kb.Documents.Start(id, nextAttempt()) // cannot fail for an accepted document
 		r.queue.Pop(run.stage)
 		r.addChild(id, &child{batch: run, run: r.runID(d, started[0].(*kb.DocumentStarted).Attempt)})
 		if d.Chunked == 0 {

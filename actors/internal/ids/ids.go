@@ -4,6 +4,7 @@ package ids
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/binary"
 
 	"github.com/google/uuid"
 
@@ -21,11 +22,18 @@ func NewUID(format int) string {
 }
 
 // NewAttempt returns an id that is unique within the scope. A short one has 66 random bits.
-func NewAttempt(sc journal.Scope) string {
+func NewAttempt(sc journal.Scope) string { return NewAttempts(sc)() }
+
+// NewAttempts returns a generator of such ids. Short ones count up from a random start, so that they share
+// pages of the store's indexes.
+func NewAttempts(sc journal.Scope) (next func() string) {
 	if !sc.HasShortKeys() {
-		return uuid.NewString()
+		return uuid.NewString
 	}
-	var random [9]byte
-	_, _ = rand.Read(random[:]) // never fails
-	return base64.RawURLEncoding.EncodeToString(random[:])[:11]
+	var id [9]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return func() string {
+		binary.BigEndian.PutUint64(id[:], binary.BigEndian.Uint64(id[:])+1)
+		return base64.RawURLEncoding.EncodeToString(id[:])[:11]
+	}
 }
