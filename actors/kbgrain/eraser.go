@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -187,6 +188,9 @@ func (e *eraser) removeBatch(batch []deletion) {
 	}
 	e.tasks.run(func(ctx context.Context) error {
 		err := e.collector.remove(ctx, scope, garbage)
+		for i := 0; i < len(ids) && err == nil; i++ {
+			err = e.eraseAnswers(ctx, scope.Tenant, wire.DocumentName(fence.Identity.ID, ids[i]))
+		}
 		if err == nil && external && len(ids) > 0 {
 			err = e.erasePoints(ctx, scope, activatedAt, ids)
 		}
@@ -231,6 +235,11 @@ func (e *eraser) finishBatch(batch []deletion) {
 	}
 	e.erasing = false
 	e.startBatch()
+}
+
+// eraseAnswers erases the stored answers that cite a document or a knowledge base. It runs off the mailbox.
+func (e *eraser) eraseAnswers(ctx context.Context, tenant, resource string) error {
+	return answertext.Store{Entries: e.cfg.TTLStore, Tenant: tenant}.EraseCiting(ctx, resource)
 }
 
 // erasePoints removes the vectors of some documents from the external store, or all vectors if documents is nil.

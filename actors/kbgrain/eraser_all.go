@@ -114,6 +114,9 @@ func (e *eraser) newRemoval() func(context.Context) error {
 		if err := searches.Erase(ctx); err != nil {
 			return err
 		}
+		if err := e.eraseAnswers(ctx, scope.Tenant, wire.KBName(fence.Identity.ID)); err != nil {
+			return err
+		}
 		if err := drafts.EraseAll(ctx, e.cfg.Drafts, e.ID(), scope); err != nil {
 			return err
 		}

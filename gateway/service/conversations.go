@@ -1,20 +1,15 @@
 package service
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
-	"time"
+
+	"granary.dev/granary/internal/domain/answertext"
 )
 
 // Conversations keeps the conversations that previous_answer_id continues; [journal.TTLStore] satisfies it. A value
 // is a JSON array of turns, each with its "question".
-type Conversations interface {
-	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
-	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
-	ListEntries(ctx context.Context, tenant, prefix string) ([]string, error)
-	DeleteEntry(ctx context.Context, tenant, key string) error
-}
+type Conversations = answertext.Entries
 
 // ConversationPrefix starts the keys of one user's conversations.
 func ConversationPrefix(user string) string {

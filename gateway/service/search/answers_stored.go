@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -31,7 +32,8 @@ const (
 type storedTurn struct {
 	Question  string   `json:"question"`
 	Answer    string   `json:"answer,omitempty"`
-	Documents []string `json:"documents,omitempty"` // that the answer cites
+	AnswerKey string   `json:"answer_key,omitempty"` // in an [answertext.Store], which then has the answer
+	Documents []string `json:"documents,omitempty"`  // that the answer cites
 	// Versions, by document, and Asked tell the cited texts from later ones under the same id.
 	Versions map[string]int64 `json:"versions,omitempty"`
 	Asked    time.Time        `json:"asked,omitzero"`
@@ -78,6 +80,9 @@ func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turn
 		if errors.Is(err, journal.ErrNotFound) {
 			data, err = s.cfg.Conversations.GetEntry(ctx, tenant, formerKey)
 		}
+		if err == nil {
+			turns, err = s.decodeTurns(ctx, data)
+		}
 		switch {
 		case errors.Is(err, journal.ErrNotFound):
 			return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonAnswerNotFound,
@@ -85,9 +90,6 @@ func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turn
 		case err != nil:
 			s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)
 			return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The previous answer cannot be read at the moment. Retry later.")
-		}
-		if err := json.Unmarshal(data, &turns); err != nil {
-			return nil, fmt.Errorf("decode a conversation: %w", err)
 		}
 		if err := s.dropUnreadableAnswers(ctx, turns, req.GetAsUser()); err != nil {
 			return nil, err
@@ -97,6 +99,21 @@ func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turn
 		turns = append(turns, storedTurn{Question: clip.Bytes(t.GetQuestion(), storedTextBytes), Answer: clip.Bytes(t.GetAnswer(), storedTextBytes)})
 	}
 	return turns, nil
+}
+
+func (s answers) texts(ctx context.Context) answertext.Store {
+	return answertext.Store{Entries: s.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
+}
+
+// decodeTurns returns the turns of a stored conversation with the answers that still exist.
+func (s answers) decodeTurns(ctx context.Context, data []byte) (turns []storedTurn, err error) {
+	err = json.Unmarshal(data, &turns)
+	for i, t := range turns {
+		if err == nil && t.AnswerKey != "" {
+			turns[i].Answer, err = s.texts(ctx).Get(ctx, t.AnswerKey)
+		}
+	}
+	return turns, err
 }
 
 // dropUnreadableAnswers removes the answers that cite a document which has since been deleted, replaced, or hidden from
@@ -140,12 +157,40 @@ func (s answers) readableDocument(ctx context.Context, name string) (*v1.Documen
 func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id string, turns []storedTurn) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	data, err := json.Marshal(turns[max(0, len(turns)-storedTurns):])
+	key, _ := conversationKey(ctx, req, id)
+	var last storedTurn // the new one, if it cites anything
+	turns = slices.Clone(turns[max(0, len(turns)-storedTurns):])
+	if n := len(turns) - 1; n >= 0 && len(turns[n].Documents) > 0 && turns[n].AnswerKey == "" {
+		last, turns[n].AnswerKey = turns[n], key
+	}
+	for i, t := range turns {
+		if t.AnswerKey != "" {
+			turns[i].Answer = ""
+		}
+	}
+	data, err := json.Marshal(turns)
 	if err == nil {
-		key, _ := conversationKey(ctx, req, id)
 		err = s.cfg.Conversations.PutEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key, data, conversationTTL)
+	}
+	if err == nil && len(last.Documents) > 0 {
+		err = s.storeAnswer(ctx, key, last, req.GetAsUser())
 	}
 	if err != nil {
 		s.Log.WarnContext(ctx, "failed to store a conversation", "error", err)
 	}
+}
+
+// storeAnswer stores the text of an answer, and takes it back if a cited document was deleted while the LLM wrote.
+func (s answers) storeAnswer(ctx context.Context, key string, turn storedTurn, asUser *v1.EndUser) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultUnaryTime)
+	defer cancel()
+	checked := []storedTurn{turn}
+	err := s.texts(ctx).Put(ctx, key, turn.Answer, turn.Documents, conversationTTL)
+	if err == nil {
+		err = s.dropUnreadableAnswers(ctx, checked, asUser)
+	}
+	if err != nil || checked[0].Answer == "" {
+		return errors.Join(err, s.texts(ctx).Delete(ctx, key))
+	}
+	return nil
 }

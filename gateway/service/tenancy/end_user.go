@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -69,7 +70,9 @@ func (s erasures) EraseEndUser(ctx context.Context, req *v1.EraseEndUserRequest)
 	}
 	keys, err := s.conversationKeys(ctx, req.GetUser())
 	for i := 0; err == nil && i < len(keys); i++ {
-		err = s.cfg.Conversations.DeleteEntry(ctx, tenant, keys[i])
+		if err = (answertext.Store{Entries: s.cfg.Conversations, Tenant: tenant}).Delete(ctx, keys[i]); err == nil {
+			err = s.cfg.Conversations.DeleteEntry(ctx, tenant, keys[i])
+		}
 	}
 	if err != nil {
 		return nil, err

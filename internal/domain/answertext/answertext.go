@@ -1,0 +1,95 @@
+// Package answertext stores the answers of conversations so that they are erased with any document that they cite.
+//
+// An answer is an entry of its own, and each cited document has an entry that points to it. Entries are never
+// rewritten, so concurrent erasures cannot undo each other.
+package answertext
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/domain/journal"
+)
+
+// Entries is the part of a [journal.TTLStore] that answers need.
+type Entries interface {
+	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
+	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
+	ListEntries(ctx context.Context, tenant, prefix string) ([]string, error)
+	DeleteEntry(ctx context.Context, tenant, key string) error
+}
+
+// Store holds the answers of one tenant.
+type Store struct {
+	Entries Entries
+	Tenant  string
+}
+
+const textPrefix = "answer-texts/"
+
+// digest keeps names out of keys, which are not encrypted.
+func digest(s string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(s))) }
+
+// citationPrefix starts the keys of the citations of a document, or of all documents of a knowledge base.
+func citationPrefix(resource string) string {
+	base, rest, isDocument := strings.Cut(strings.TrimPrefix(resource, "knowledgeBases/"), "/")
+	prefix := "answer-citations/" + digest(base) + "/"
+	if isDocument {
+		prefix += digest(rest) + "/"
+	}
+	return prefix
+}
+
+// Put stores an answer that cites the documents with these resource names. One of them may have been erased
+// meanwhile, so the caller checks them afterwards.
+func (s Store) Put(ctx context.Context, key, text string, documents []string, ttl time.Duration) error {
+	for _, name := range documents { // first and for longer, so that no text is without them
+		if err := s.Entries.PutEntry(ctx, s.Tenant, citationPrefix(name)+digest(key), []byte(key), ttl+time.Hour); err != nil {
+			return err
+		}
+	}
+	return s.Entries.PutEntry(ctx, s.Tenant, textPrefix+key, []byte(text), ttl)
+}
+
+// Get returns an answer, or "" if it has expired or was erased.
+func (s Store) Get(ctx context.Context, key string) (string, error) {
+	return s.read(ctx, textPrefix+key)
+}
+
+func (s Store) read(ctx context.Context, entry string) (string, error) {
+	value, err := s.Entries.GetEntry(ctx, s.Tenant, entry)
+	if errors.Is(err, journal.ErrNotFound) {
+		return "", nil
+	}
+	return string(value), err
+}
+
+// Delete erases an answer, if it exists.
+func (s Store) Delete(ctx context.Context, key string) error {
+	return s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+key)
+}
+
+// EraseCiting erases the answers that cite a document or a knowledge base, given its resource name. Repeat it after an error.
+func (s Store) EraseCiting(ctx context.Context, resource string) error {
+	citations, err := s.Entries.ListEntries(ctx, s.Tenant, citationPrefix(resource))
+	if err != nil {
+		return err
+	}
+	for _, citation := range citations {
+		key, err := s.read(ctx, citation)
+		if key != "" {
+			err = s.Delete(ctx, key)
+		}
+		if err == nil {
+			err = s.Entries.DeleteEntry(ctx, s.Tenant, citation)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
