@@ -266,7 +266,7 @@ func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 	if len(pixels.Buffer) < width*height {
 		return out, errors.New("not enough memory to render the page")
 	}
-	grey := &image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)}
+	grey := deskew(&image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)})
 	out.rules = clean(grey, scanDPI)
 	out.data, err = encodeGrey(grey)
 	return out, err

@@ -102,14 +102,11 @@ func scanOfImage(decoded image.Image, file []byte) (scan, error) {
 	const pageInches = 11
 	grey, ok := decoded.(*image.Gray)
 	if !ok {
-		size := decoded.Bounds().Size()
-		grey = image.NewGray(image.Rectangle{Max: size})
-		for i := range grey.Pix {
-			grey.Pix[i] = 0xFF
-		}
+		grey = whitePage(decoded.Bounds().Size())
 		draw.Draw(grey, grey.Rect, decoded, decoded.Bounds().Min, draw.Over)
 	}
 	before := crc32.ChecksumIEEE(grey.Pix)
+	grey = deskew(grey)
 	rules := clean(grey, max(max(grey.Rect.Dx(), grey.Rect.Dy())/pageInches, 150))
 	if file != nil && crc32.ChecksumIEEE(grey.Pix) == before {
 		return scan{data: file}, nil

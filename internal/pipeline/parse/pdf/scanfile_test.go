@@ -59,6 +59,32 @@ func TestRulesAndShadingAreRemovedBeforeOCR_K4(t *testing.T) {
 	}
 }
 
+func TestTheRulesOfATiltedScanAreErased_K4(t *testing.T) {
+	for _, slope := range []float64{-0.1, 0.05} {
+		page := whitePage(image.Pt(400, 300))
+		for y := 60; y < 240; y += 40 {
+			for x := 20; x < 380; x++ {
+				top := y + int(slope*float64(x))
+				draw.Draw(page, image.Rect(x, top, x+1, top+2), image.Black, image.Point{}, draw.Src)
+			}
+		}
+		prepared, err := scanOfImage(page, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if left := decodeFile(prepared.data).(*image.Gray); len(prepared.rules) < 5 || slices.Min(left.Pix) < 100 {
+			t.Errorf("slope %v: %d rules, and a pixel of shade %d is left", slope, len(prepared.rules), slices.Min(left.Pix))
+		}
+	}
+}
+
+func TestASidewaysScanKeepsTheLinesOfOCR_K4(t *testing.T) {
+	words := []core.Word{{Text: "Carpets", Box: image.Rect(10, 300, 35, 400)}, {Text: "West", Box: image.Rect(10, 200, 35, 280)}}
+	if lines := placedLines(words, nil); lines != nil {
+		t.Errorf("the words were arranged as %+v", lines)
+	}
+}
+
 func FuzzClean(f *testing.F) {
 	f.Add(shadedTable().Pix, uint8(200))
 	f.Fuzz(func(t *testing.T, pixels []byte, width uint8) {
@@ -66,6 +92,7 @@ func FuzzClean(f *testing.F) {
 			return
 		}
 		grey := &image.Gray{Pix: slices.Clone(pixels), Stride: int(width), Rect: image.Rect(0, 0, int(width), len(pixels)/int(width))}
+		grey = deskew(grey)
 		for _, rule := range clean(grey, 150) {
 			if !rule.In(grey.Rect) {
 				t.Errorf("rule %v is outside of %v", rule, grey.Rect)

@@ -75,7 +75,7 @@ func placedLines(words []core.Word, rules []image.Rectangle) []pdfLine {
 		}
 		if n := len(groups) - 1; n < 0 || groups[n][0].Line != w.Line {
 			groups = append(groups, nil)
-		} else if w.Box.Min.X < words[i-1].Box.Max.X-w.Box.Dy()/2 {
+		} else if last := words[i-1].Box; w.Box.Min.X < last.Max.X-w.Box.Dy()/2 || w.Box.Min.X < last.Max.X && !w.Box.Overlaps(last) {
 			backwards++
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], w)
