@@ -49,3 +49,40 @@ test("K6: a source is tested, added, synced and deleted, and its failed items ar
     site.close();
   }
 });
+
+test("M4: deleting a synced document warns, and can exclude its item @long", async ({ page, open }) => {
+  const entry = (href: string, type: string) =>
+    `<response><href>${href}</href><propstat><prop><resourcetype>${type}</resourcetype><getetag>1</getetag></prop>` +
+    "<status>HTTP/1.1 200 OK</status></propstat></response>";
+  const listing = `<multistatus xmlns="DAV:">${entry("/", "<collection/>")}${entry("/menu%5B1%5D.txt", "")}</multistatus>`;
+  const share = createServer(({ method }, answer) => {
+    answer.writeHead(method === "GET" ? 200 : 207).end(method === "GET" ? "Soup on Friday." : listing);
+  }).listen(0, "127.0.0.1");
+  await once(share, "listening");
+  const { port } = share.address() as AddressInfo;
+  const server = new Server({ fetch: { allow_networks: ["127.0.0.1/32"], ports: [port] } });
+  try {
+    const tenant = (await server.start()).caller("team");
+    await tenant.kb("notes");
+    const connector = { type: "webdav", settings: { url: `http://127.0.0.1:${port}/` } };
+    const parent = "knowledgeBases/notes";
+    const name = `${parent}/connectors/share`;
+    const lastRun = async () => (await tenant.call("ConnectorService/GetConnector", { name })).connector.lastRun;
+    await tenant.call("ConnectorService/CreateConnector", { parent, connectorId: "share", connector });
+    await tenant.call("ConnectorService/RunConnector", { name });
+    await expect.poll(lastRun).toHaveProperty("endTime");
+    await open("/kbs/notes/documents", { tenant });
+    await page.getByRole("link", { name: "menu[1].txt" }).click();
+    await page.getByRole("button", { name: "Delete", exact: true }).click();
+    const dialog = page.getByRole("dialog");
+    await expect(dialog).toContainText("The next run of share adds it again");
+    await dialog.getByLabel("Also exclude it").check();
+    await dialog.getByRole("button", { name: "Delete", exact: true }).click();
+    await expect(dialog).toBeHidden();
+    await tenant.call("ConnectorService/RunConnector", { name });
+    await expect.poll(lastRun).toMatchObject({ skippedCount: 1 });
+  } finally {
+    await server.remove();
+    share.close();
+  }
+});

@@ -1,4 +1,4 @@
-import { Button, Text } from "@mantine/core";
+import { Button } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
@@ -6,27 +6,25 @@ import type { ReactNode } from "react";
 import { useMay } from "../../api/caller";
 import { useChange, useRead } from "../../api/calls";
 import { useAddress } from "../../ui/address";
-import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
 import { Problem } from "../../ui/Loaded";
 import { save } from "../../ui/save";
 import { pending } from "../documents/filter";
+import { DeleteDialog } from "./DeleteDialog";
 import { sourceOf } from "./source";
 
-const { cancelDocument, deleteDocument, getDocument, listDocuments, reprocessDocument } = DocumentService.method;
+const { cancelDocument, getDocument, reprocessDocument } = DocumentService.method;
 
 export function Actions({ kb, document }: { kb: string; document: Document }): ReactNode {
   const { name } = document;
   const label = document.displayName || idOf(name);
   const [address, change] = useAddress();
-  const mayEdit = useMay(
-    "editor",
-    useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }).data?.knowledgeBase,
-  );
+  const knowledgeBase = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }).data?.knowledgeBase;
+  const mayEdit = useMay("editor", knowledgeBase);
+  const mayManage = useMay("admin", knowledgeBase);
   const download = useMutation({ mutationFn: async () => save(idOf(label), await sourceOf(name, 0n)) });
   const cancel = useChange(cancelDocument, getDocument);
   const reprocess = useChange(reprocessDocument, getDocument);
-  const remove = useChange(deleteDocument, getDocument, listDocuments);
   const [turn, turnLabel] = pending(document.state) ? [cancel, "Cancel processing"] : [reprocess, "Reprocess"];
   const close = (): void => change({ dialog: undefined }, { replace: true });
   return (
@@ -48,19 +46,7 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
       )}
       <Problem error={download.error ?? turn.error} />
       {mayEdit && address.get("dialog") === "delete" && (
-        <Dialog
-          danger
-          title={`Delete ${label}?`}
-          action="Delete"
-          change={remove}
-          onClose={close}
-          onSubmit={() => remove.mutate({ name }, { onSuccess: close })}
-        >
-          <Text size="sm">
-            The document is removed from search results immediately and then erased, with a signed erasure receipt. This
-            cannot be undone.
-          </Text>
-        </Dialog>
+        <DeleteDialog document={document} mayExclude={mayManage} onClose={close} />
       )}
     </>
   );
