@@ -128,6 +128,9 @@ func (c *copier) reapply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if present == nil {
+		c.warn("Knowledge base %s no longer exists here, so access rules that were narrowed since the backup are not known. Set them again.", c.from.ID)
+	}
 	origin := c.origin()
 	for d := range c.source.Documents.All { // members of archives have receipts and rules of their own
 		if e := c.changeSince(c.state.Document(d.ID), present); e != nil {
@@ -161,7 +164,11 @@ func (c *copier) changeSince(d *kb.Document, present *kb.KB) kb.Event {
 	if now == nil || d.Source.File != "" {
 		return nil
 	}
-	rule := c.state.Access.Policy().Narrow(d.Access(), present.Access.Policy().Resolve(now.Access()))
+	version := d.Version // a wider rule that came with a later version does not open this one
+	if d.Live != nil {
+		version = d.Live.Version
+	}
+	rule := c.state.Access.Policy().Narrow(d.Access(), present.Access.Policy().Resolve(now.AccessAt(version)))
 	if rule == nil || !c.withhold(name+"/access") {
 		return nil
 	}

@@ -54,6 +54,7 @@ type accessState struct {
 	horizon int64                       // erasures up to this revision are no longer in erased
 	served  int                         // documents with [Guards.Served]
 
+	replaced   map[string][]replacedVersion // by hash
 	lastChange ruleChange
 }
 
@@ -77,7 +78,7 @@ type erasedDocument struct {
 
 func (ac *Access) ensureState() *accessState {
 	if ac.state == nil {
-		ac.state = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[*AccessRule]stageCounts)}
+		ac.state = &accessState{inUse: make(map[string]*ruleUse), pending: make(map[*AccessRule]stageCounts), replaced: make(map[string][]replacedVersion)}
 	}
 	return ac.state
 }
@@ -133,6 +134,7 @@ func (ac *Access) count(d *Document, by int) {
 		return
 	}
 	a := ac.ensureState()
+	a.indexReplaced(d, by)
 	a.count(d.access, true, by)
 	for _, g := range d.guards().Rules {
 		a.count(g.rule, g.Current, by)

@@ -86,7 +86,7 @@ func (ac *Access) resolve(rule *AccessRule) (*AccessRule, error) {
 
 // checkNoLockout keeps a restricted caller from storing a document that it could not update or delete afterwards.
 func (ac *Access) checkNoLockout(lists *AccessRule) error {
-	if ac.viewer != nil && !ac.viewer.reader.Passes(lists) {
+	if ac.viewer != nil && !ac.viewer.reader.Passes(ac.Policy().Resolve(lists)) {
 		return lockoutError()
 	}
 	return nil
@@ -115,7 +115,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		return Addition{}, err
 	}
 	if r.Site != "" && r.Access == nil {
-		r.Access = k.Access.inheritedRule(r, func(d *Document) bool { return d.Site == r.Site && d.hasRuleByHand() })
+		r.Access = k.Access.inheritedRule(r, func(d *Document) bool { return k.Access.isRuledByHand(d, r.Site) })
 	}
 	imported, err := k.Access.importRule(&r)
 	if err != nil {
@@ -134,7 +134,7 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 	if d != nil && r.Access != nil && d.Source.File != "" || r.Source.File != "" && (r.Access != nil || d != nil && d.Rule != "") {
 		return Addition{}, fileAccessError()
 	}
-	if d != nil && r.Access != nil && r.Access.ID != d.Rule {
+	if d != nil && (r.Access != nil || r.replaceAccess) && r.Access.id() != d.Rule {
 		a.Events, a.Updated = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: r.Access})), a.Exists
 	}
 	a.Events = append(imported, a.Events...)

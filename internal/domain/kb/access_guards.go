@@ -7,7 +7,7 @@ import (
 )
 
 // A rule protects text, not a document id. A document's own rule describes its newest version. Text that is older
-// also needs the rule that it had when it was replaced. Likewise, the filter of a scoped token must match the
+// also needs each rule that it had when a new version came. Likewise, the filter of a scoped token must match the
 // metadata that came with the searchable text.
 //
 // All of this is derived from the events of format 3, so it also covers what earlier releases wrote.
@@ -20,11 +20,15 @@ type Guards struct {
 	Rules []Guard `json:"rules,omitempty"` // oldest first
 	// Served is the name and metadata of the searchable text, while a newer version with others is not ready.
 	Served *Description `json:"served,omitempty"`
+	// Replaced lists recent contents of a connector's file or an archive's member, oldest first.
+	Replaced []ReplacedContent `json:"replaced,omitempty"`
+	// OwnRule means that a member's rule does not come from its archive, even if the archive has got the same since.
+	OwnRule bool `json:"own_rule,omitempty"`
 
 	effective *AccessRule // see [Document.Access]; nil if that is the document's own rule
 }
 
-// Guard is an earlier rule of a document. It applies to the versions and events after those of the previous guard.
+// Guard is an earlier rule of a document. It applies to all versions and events up to its own.
 type Guard struct {
 	Rule     string `json:"rule,omitempty"` // "" if the document had none
 	Version  int64  `json:"version"`        // last version that it covers
@@ -56,10 +60,11 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 		rules[0].rule = nobodyRule()
 		rules[0].Rule = rules[0].rule.ID
 	}
-	if d.Guards = nil; len(rules) == 0 && served == nil {
+	was := d.guards()
+	if d.Guards = nil; len(rules) == 0 && served == nil && len(was.Replaced) == 0 && !was.OwnRule {
 		return
 	}
-	d.Guards = &Guards{Rules: rules, Served: served}
+	d.Guards = &Guards{Rules: rules, Served: served, Replaced: was.Replaced, OwnRule: was.OwnRule}
 	c := &combinedRule{rules: d.heldRules()}
 	if served != nil {
 		c.served = &Document{ID: d.ID, Created: d.Created, Live: d.Live, Name: served.Name, Metadata: served.Metadata, Types: served.Types}
@@ -71,9 +76,13 @@ func (d *Document) setGuards(rules []Guard, served *Description) {
 }
 
 // heldRules returns the earlier rules that still apply to the whole document.
-func (d *Document) heldRules() (rules []*AccessRule) {
+func (d *Document) heldRules() []*AccessRule {
+	return d.guardRules(func(g Guard) bool { return g.Current })
+}
+
+func (d *Document) guardRules(applies func(Guard) bool) (rules []*AccessRule) {
 	for _, g := range d.guards().Rules {
-		if g.Current && g.rule != nil {
+		if g.rule != nil && applies(g) {
 			rules = append(rules, g.rule)
 		}
 	}
@@ -91,8 +100,8 @@ func (d *Document) Access() *AccessRule {
 
 // AccessAt returns what a reader must pass to see the text of one version.
 func (d *Document) AccessAt(version int64) *AccessRule {
-	if earlier := d.earlierRule(version); earlier != nil {
-		return &AccessRule{combined: &combinedRule{rules: []*AccessRule{d.Access(), earlier}}}
+	if earlier := d.earlierRules(version); earlier != nil {
+		return &AccessRule{combined: &combinedRule{rules: append(earlier, d.Access())}}
 	}
 	return d.Access()
 }
@@ -105,24 +114,14 @@ func (d *Document) SourceAccess() *AccessRule {
 	return d.access
 }
 
-// earlierRule returns the rule that a version had when it was replaced, if the document has got another since.
-func (d *Document) earlierRule(version int64) *AccessRule {
-	for _, g := range d.guards().Rules {
-		if version <= g.Version {
-			return g.rule
-		}
-	}
-	return nil
+// earlierRules returns the rules that the document had when a version, or any later one, was replaced.
+func (d *Document) earlierRules(version int64) []*AccessRule {
+	return d.guardRules(func(g Guard) bool { return version <= g.Version })
 }
 
-// eventRule is [Document.earlierRule] for the event at a revision.
-func (d *Document) eventRule(revision int64) *AccessRule {
-	for _, g := range d.guards().Rules {
-		if revision <= g.Revision {
-			return g.rule
-		}
-	}
-	return nil
+// eventRules is [Document.earlierRules] for the event at a revision.
+func (d *Document) eventRules(revision int64) []*AccessRule {
+	return d.guardRules(func(g Guard) bool { return revision <= g.Revision })
 }
 
 // servesOlderText reports whether the searchable text or the stored source predates the newest version.
@@ -143,6 +142,9 @@ func (ac *Access) applyChanged(old, d *Document, e *DocumentAccessChanged, seq i
 			g.Version, g.Revision = old.Live.Version-1, old.Shown-1
 		}
 		rules = releaseGuards(rules, g.Version)
+	}
+	if e.Site == "" {
+		d.setOwnRule(ac.differsFromArchive(d))
 	}
 	d.setGuards(appendGuard(rules, g), old.guards().Served)
 }
@@ -171,6 +173,7 @@ func (ac *Access) applyVersion(old, d *Document, seq int64, at time.Time) {
 		c := ac.state.lastChange
 		if c.before != nil && c.before.ID == d.ID && c.at.Equal(at) && seq-c.seq <= 2 && old.UpdatedSeq == seq-1 { // a cancellation may lie between
 			g := Guard{Rule: c.before.Rule, rule: c.before.access, Version: old.Version, Revision: c.seq - 1, Current: true}
+			d.setOwnRule(d.guards().OwnRule || c.before.guards().OwnRule)
 			d.setGuards(appendGuard(c.before.guards().Rules, g), old.guards().Served)
 		}
 	}
@@ -222,23 +225,4 @@ func (ac *Access) restoreGuards(d *Document) {
 		}
 	}
 	d.setGuards(d.Guards.Rules, d.Guards.Served)
-}
-
-// inheritedRule returns the rule for content that a source has moved or copied: the intersection of the rules
-// that were set by hand on its other documents with these bytes. It is nil if there are none.
-func (ac *Access) inheritedRule(r AddRequest, byHand func(*Document) bool) (rule *AccessRule) {
-	target := ac.docs.fromOrigin(r.Origin)
-	if target != nil && target.Source.SHA256 == r.Source.SHA256 {
-		return nil
-	}
-	ac.docs.withBytes(r.Source.SHA256, func(twin *Document) bool {
-		if twin.access != nil && byHand(twin) {
-			rule = ac.Policy().intersect(rule, twin.access)
-		}
-		return true
-	})
-	if rule != nil && target != nil && byHand(target) {
-		rule = ac.Policy().intersect(target.access, rule)
-	}
-	return rule
 }

@@ -139,32 +139,21 @@ func TestATokensFilterReadsTheMetadataOfTheSearchableText_M4(t *testing.T) {
 }
 
 func TestAConnectorOpensOnlyTheTextThatItsPermissionsDescribe_M4_K6(t *testing.T) {
-	f := newRuleFixture(t)
-	f.apply(f.Connectors.Create(Connector{ID: "c", Connection: &Connection{Type: "webdav"}}))
-	f.apply(f.Connectors.BeginRun("c", RunRequest{}, false, time.Time{}))
-	sync := func(path, text string, fetched bool, rule *AccessRule) {
-		r := ruleRequest("", rule)
-		r.NewID, r.Origin, r.Site, r.SiteRun = path, path, "c", 1
-		if fetched {
-			r.Source = Source{Blob: path + text, SHA256: text}
-		}
-		a, err := f.SyncItem(r, SourceItem{Fingerprint: text})
-		f.apply(a.Events, err)
-	}
+	f := newSyncFixture(t)
 	for id, wider := range map[string]*AccessRule{"opened": f.only(Everyone), "unshared": nil} {
-		sync(id, "secret", true, f.only("user:ada"))
+		f.sync(id, "secret", true, f.only("user:ada"))
 		f.finish(id, 1)
-		sync(id, "public", false, wider)
+		f.sync(id, "public", false, wider)
 		f.wantReaders(id, 1, "ada")
-		sync(id, "public", true, wider)
+		f.sync(id, "public", true, wider)
 		f.wantReaders(id, 2, "ada")
 		f.finish(id, 1)
 		f.wantReaders(id, 2, "ada", "bob")
 	}
-	sync("pay", "salaries", true, nil)
+	f.sync("pay", "salaries", true, nil)
 	f.setAccess("pay", f.only("user:ada"))
-	sync("moved", "salaries", true, nil)
-	sync("moved", "salaries", false, nil)
+	f.sync("moved", "salaries", true, nil)
+	f.sync("moved", "salaries", false, nil)
 	f.wantReaders("moved", 1, "ada")
 }
 
@@ -201,5 +190,38 @@ func TestRestoredTextDoesNotGetTheMetadataOfAFailedVersion_M4(t *testing.T) {
 		if d := f.Document("plan"); d.Source.SHA256 != "secret" || d.Metadata["team"] != "hr" {
 			t.Errorf("replaced %t: the text %s has the metadata %v", replaced, d.Source.SHA256, d.Metadata)
 		}
+	}
+}
+
+func TestANewVersionDoesNotLiftALaterRuleFromOlderVersions_M4(t *testing.T) {
+	f := newRuleFixture(t)
+	for _, text := range []string{"secret", "secret, corrected"} {
+		f.put("plan", text, nil, nil)
+		f.finish("plan", 1)
+	}
+	f.setAccess("plan", f.only("user:ada"))
+	f.put("plan", "public", f.only(Everyone), nil)
+	f.finish("plan", 1)
+	f.wantReaders("plan", 1, "ada")
+	f.wantReaders("plan", 3, "ada", "bob")
+}
+
+func TestRestoredTextFollowsItsNamedRule_M4(t *testing.T) {
+	f := newRuleFixture(t)
+	f.keepVersions()
+	f.apply(f.Access.SetRule(mustRule(t, "board", nil, []string{"user:ada", "user:bob", "user:eve"})))
+	f.put("plan", "secret", &AccessRule{ID: "board"}, nil)
+	f.finish("plan", 1)
+	revision := f.Revision()
+	f.put("plan", "other", mustRule(t, "", nil, []string{"user:ada", "user:bob"}), nil)
+	f.finish("plan", 1)
+	events, _, err := f.RestoreTo(revision, nil, false)
+	f.apply(events, err)
+	f.finish("plan", 1)
+	f.wantReaders("plan", 3, "ada", "bob")
+	f.apply(f.Access.SetRule(mustRule(t, "board", nil, []string{"user:ada"})))
+	f.wantReaders("plan", 3, "ada")
+	if err := Fit(FormatThird, events); err != nil {
+		t.Errorf("during an upgrade: %v", err)
 	}
 }

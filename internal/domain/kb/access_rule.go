@@ -37,6 +37,8 @@ type AccessRule struct {
 	ID    string     `json:"id"`
 	Allow [][]string `json:"allow,omitempty"`
 	Deny  []string   `json:"deny,omitempty"`
+	// Within has the named rules whose lists an intersection has copied. Readers must also pass their present lists.
+	Within []string `json:"within,omitempty"`
 
 	combined *combinedRule // set instead of the other fields in a rule that is derived, and never stored
 }
@@ -106,6 +108,9 @@ func (r *AccessRule) derivedID() string {
 	h := sha256.New()
 	for _, list := range append(slices.Clip(r.Allow), r.Deny) {
 		h.Write([]byte(strings.Join(list, "\x00") + "\x01"))
+	}
+	for _, id := range r.Within {
+		h.Write([]byte(id + "\x02"))
 	}
 	return inlinePrefix + hex.EncodeToString(h.Sum(nil)[:16])
 }
@@ -214,6 +219,14 @@ type Policy struct {
 // Resolve returns the lists of a document's rule. It returns nil for nil, and for an unknown reference.
 func (p Policy) Resolve(rule *AccessRule) *AccessRule {
 	switch {
+	case rule != nil && rule.Within != nil:
+		lists := rule.within(nil)
+		for _, id := range rule.Within {
+			if named := p.named[id]; named != nil {
+				lists = p.intersectLists(lists, named.within(nil))
+			}
+		}
+		return lists
 	case rule == nil || !rule.isReference():
 		return rule
 	case rule.combined == nil:
@@ -221,7 +234,10 @@ func (p Policy) Resolve(rule *AccessRule) *AccessRule {
 	}
 	var all *AccessRule
 	for _, part := range rule.combined.rules {
-		all = p.intersect(all, part)
+		if part != nil && part.combined != nil { // it may have no lists
+			part = p.Resolve(part)
+		}
+		all = p.intersectLists(all, part)
 	}
 	return p.Resolve(all)
 }
@@ -236,9 +252,37 @@ func (p Policy) Allows(r *Reader, rule *AccessRule) bool {
 		!slices.ContainsFunc(c.rules, func(part *AccessRule) bool { return !p.Allows(r, part) })
 }
 
-// intersect returns a rule that a document can have, and that admits only those who pass both rules. That is one
-// of the two if possible. Otherwise it is an inline rule with the lists of both, or one for nobody if they do not fit.
+// intersect returns a rule that a document can have, and that admits only those who pass both rules, also after a
+// named one is narrowed.
 func (p Policy) intersect(a, b *AccessRule) *AccessRule {
+	both, named := p.intersectLists(a, b), sortedSet(slices.Concat(a.namedRules(), b.namedRules()))
+	if slices.Equal(both.namedRules(), named) {
+		return both
+	}
+	return p.Resolve(both).within(named)
+}
+
+// namedRules returns the ids of the named rules that a document's rule depends on. It accepts nil.
+func (r *AccessRule) namedRules() []string {
+	switch {
+	case r.id() == "":
+		return nil
+	case r.IsInline():
+		return r.Within
+	}
+	return []string{r.ID}
+}
+
+// within returns an inline rule with the lists of r, that depends on these named rules.
+func (r *AccessRule) within(named []string) *AccessRule {
+	inline := &AccessRule{Allow: r.Allow, Deny: r.Deny, Within: named}
+	inline.ID = inline.derivedID()
+	return inline
+}
+
+// intersectLists is [Policy.intersect] for the present lists. It returns one of the two rules if possible. Otherwise
+// it returns an inline rule with the lists of both, or one for nobody if they do not fit.
+func (p Policy) intersectLists(a, b *AccessRule) *AccessRule {
 	x, y := p.Resolve(a), p.Resolve(b)
 	switch {
 	case a != nil && x == nil || b != nil && y == nil:
@@ -255,15 +299,23 @@ func (p Policy) intersect(a, b *AccessRule) *AccessRule {
 	return both
 }
 
+func (p Policy) intersectAll(rule *AccessRule, others []*AccessRule) *AccessRule {
+	for _, other := range others {
+		rule = p.intersect(rule, other)
+	}
+	return rule
+}
+
 // Narrow returns a rule that admits only those who pass both rule and the lists of other, or nil if other excludes
 // none of rule's readers. other may be from another revision, and nil admits everyone.
 func (p Policy) Narrow(rule, other *AccessRule) *AccessRule {
 	if other == nil {
 		return nil
 	}
-	inline := &AccessRule{Allow: other.Allow, Deny: other.Deny}
-	inline.ID = inline.derivedID()
-	if both := p.intersect(rule, inline); both != rule {
+	if rule != nil && rule.combined != nil {
+		rule = p.intersectAll(nil, rule.combined.rules)
+	}
+	if both := p.intersect(rule, other.within(nil)); both != rule {
 		return both
 	}
 	return nil

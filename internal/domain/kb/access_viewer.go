@@ -82,7 +82,7 @@ func (ac *Access) HistoryFilter() func(id string, revision int64) bool {
 		d := ac.docs.get(id)
 		switch {
 		case d != nil && d.CreatedSeq <= revision:
-			return !ac.Hides(d) && !ac.hidesRule(d.eventRule(revision))
+			return !ac.Hides(d) && !slices.ContainsFunc(d.eventRules(revision), ac.hidesRule)
 		case revision == 0:
 			return !ac.Hides(d) && len(hidden[id]) == 0 && (d != nil || a.horizon == 0)
 		}

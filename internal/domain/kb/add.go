@@ -45,6 +45,7 @@ type AddRequest struct {
 	Access *AccessRule
 
 	replaceMetadata bool // even if Metadata is empty
+	replaceAccess   bool // even if Access is nil
 }
 
 // Addition is the outcome of adding a document.

@@ -149,6 +149,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		d := &Document{ID: e.ID, Created: at, CreatedSeq: seq, Site: e.Site}
 		k.Documents.fillVersion(d, e, at)
 		k.Access.assign(d, e.Access)
+		d.setOwnRule(k.Access.differsFromArchive(d))
 		d.Updated, d.UpdatedSeq = at, seq
 		k.put(nil, d)
 		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.New++ })
@@ -164,6 +165,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 			d.inheritWork(old)
 		}
 		k.Access.applyVersion(old, d, seq, at)
+		d.rememberReplaced(old, e.Site != "")
 	})
 }
 

@@ -186,11 +186,15 @@ func (cs *Connectors) documentsOf(site string) func(func(*Document) bool) {
 	}
 }
 
-// ConnectorCounts counts a connector's documents by state.
+// ConnectorCounts counts a connector's documents by state, with the members of its archives.
 func (k *KB) ConnectorCounts(site string) map[DocumentState]int {
 	counts := make(map[DocumentState]int)
-	for d := range k.Connectors.documentsOf(site) {
-		if !k.Access.Hides(d) {
+	for d := range k.Documents.All {
+		item := d
+		if archive := d.Archive(); archive != "" {
+			item = cmp.Or(k.Document(archive), d)
+		}
+		if item.Site == site && d.State != StateDeleting && !k.Access.Hides(d) {
 			counts[d.State]++
 		}
 	}

@@ -13,6 +13,7 @@ type SourceItem struct {
 }
 
 // DocumentSynced records the item that a document mirrors. It is committed together with the changes that it covers.
+// A member of a connector's archive has one with only the link.
 type DocumentSynced struct {
 	ID   string     `json:"id"`
 	Site string     `json:"site"`
@@ -55,7 +56,7 @@ func (cs *Connectors) hideWithheld(site string, ids []string) (events []Event) {
 		if _, isGone := slices.BinarySearch(gone, d.ID); !isGone || d.Rule == rule.ID || d.Source.File != "" {
 			continue
 		}
-		if d.Rule == "" || d.Item != nil && d.Item.SetsAccess {
+		if d.Rule == "" || d.hasSourceAccess() {
 			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: rule, Site: site})
 		}
 	}
@@ -95,20 +96,14 @@ func (k *KB) SyncItem(r AddRequest, item SourceItem) (a Addition, err error) {
 
 // addItem decides an item's content together with its access rule. d is its document, or nil.
 func (k *KB) addItem(d *Document, r AddRequest) (Addition, error) {
+	r.replaceAccess = d != nil && d.hasSourceAccess()
 	a, err := k.Add(r)
-	if err != nil || d == nil {
-		return a, err
-	}
-	if !slices.ContainsFunc(a.Events, func(e Event) bool { _, ok := e.(*DocumentAccessChanged); return ok }) &&
-		r.Access == nil && d.Rule != "" && d.Item != nil && d.Item.SetsAccess {
-		a.Events = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID}))
-	}
 	for _, e := range a.Events {
 		if e, ok := e.(*DocumentAccessChanged); ok {
 			e.Site = r.Site
 		}
 	}
-	return a, nil
+	return a, err
 }
 
 // describeItem decides a document's name and access rule. A rule that was set by hand stays unless the source has one.
@@ -118,7 +113,7 @@ func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, erro
 	switch {
 	case rule == nil && d.hasRuleByHand():
 		rule = d.access
-	case stale && (rule != nil || d.Item != nil && d.Item.SetsAccess):
+	case stale && (rule != nil || d.hasSourceAccess()):
 		rule = k.Access.Policy().intersect(d.access, rule)
 	}
 	update := UpdateRequest{ID: d.ID, Paths: []string{"display_name"}, Description: Description{Name: r.Name}, Access: rule}
@@ -139,5 +134,16 @@ func (k *KB) describeItem(d *Document, r AddRequest, stale bool) (Addition, erro
 
 // hasRuleByHand reports whether a connector's document has an access rule that does not come from the connector.
 func (d *Document) hasRuleByHand() bool {
-	return d.Rule != "" && !d.IsWithheld() && (d.Item == nil || !d.Item.SetsAccess)
+	return d.Rule != "" && !d.IsWithheld() && !d.hasSourceAccess()
+}
+
+// hasSourceAccess reports whether the document's access rule comes from a connector's source.
+func (d *Document) hasSourceAccess() bool { return d.Item != nil && d.Item.SetsAccess }
+
+// linkMember decides to give a member the link of its archive's item, which may be nil. d is nil for a new member.
+func linkMember(id string, d *Document, item *SourceItem) []Event {
+	if item == nil || d == nil && item.Link == "" || d != nil && d.Link() == item.Link {
+		return nil
+	}
+	return []Event{&DocumentSynced{ID: id, Item: SourceItem{Link: item.Link}}}
 }

@@ -63,6 +63,9 @@ func Fit(format int, events []Event) error {
 		return nil
 	}
 	for _, e := range events {
+		if format < FormatFourth {
+			dropWithin(e)
+		}
 		if format < FormatThird {
 			dropContentDate(e)
 		}
@@ -120,6 +123,22 @@ func (s fieldSet) fitAll(at string, v any) bool {
 		return true
 	}
 	return v == nil
+}
+
+// dropWithin leaves a combined rule with the lists that its named rules have now.
+func dropWithin(e Event) {
+	drop := func(rule *AccessRule) *AccessRule {
+		if rule == nil || rule.Within == nil {
+			return rule
+		}
+		return rule.within(nil)
+	}
+	switch e := e.(type) {
+	case *DocumentAdded:
+		e.Access = drop(e.Access)
+	case *DocumentAccessChanged:
+		e.Access = drop(e.Access)
+	}
 }
 
 // simplify leaves out what the first release does without.

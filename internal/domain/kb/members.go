@@ -83,6 +83,7 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 		case replaced:
 			is := d.following(archive.servedDescription(), archive.description())
 			r.Metadata, r.Types, r.replaceMetadata, r.Access = is.Metadata, is.Types, true, k.Access.memberRule(archive, d, r, follows)
+			r.replaceAccess = true
 		case d.Source.SHA256 != m.Source.SHA256:
 			continue // reprocessed or imported: the member was replaced by hand, perhaps to redact it
 		default: // the member keeps its settings
@@ -102,7 +103,7 @@ func (k *KB) AddMembers(id string, version int64, attempt string, members []Memb
 	}
 	var events []Event
 	for _, a := range added {
-		events = append(events, a.Events...)
+		events = append(append(events, a.Events...), linkMember(a.ID, k.Document(a.ID), archive.Item)...)
 	}
 	return events, err
 }
@@ -128,6 +129,7 @@ type documentChange struct {
 	access      *DocumentAccessChanged
 	description *Description
 	added       *DocumentAdded
+	item        *SourceItem
 	unchanged   bool // its URL has returned the same content
 }
 
@@ -145,6 +147,8 @@ func changesOf(events []Event) map[string]documentChange {
 			c.description = &e.Description
 		case *DocumentAdded:
 			c.added, c.description = e, &Description{Metadata: e.Metadata, Types: e.Types, ExpireAt: e.ExpireAt}
+		case *DocumentSynced:
+			c.item = &e.Item
 		case *DocumentUnchanged:
 			c.unchanged = true
 		default:
@@ -189,16 +193,20 @@ type cascade struct {
 	// deferred means that the change comes with new content. The members still have their older text, so nothing
 	// may open them before the archive is expanded. [KB.AddMembers] completes the change.
 	deferred bool
+	// binding means that the rule is the permissions of a connector's item, so it also narrows the members' own rules.
+	binding bool
 }
 
 func (k *KB) newCascade(archive *Document, change documentChange) *cascade {
 	c := &cascade{documentChange: change, policy: k.Access.Policy(), follows: k.Access.followers(archive), was: archive.description()}
 	c.now = *cmp.Or(change.description, &c.was)
+	byConnector := change.access != nil && change.access.Site != ""
+	c.binding = byConnector && (archive.hasSourceAccess() || change.item != nil && change.item.SetsAccess)
 	switch {
 	case change.unchanged: // nothing is expanded, so the deferred change is due now
 		c.was, c.access = archive.servedDescription(), &DocumentAccessChanged{Access: archive.access}
 	case change.added != nil && (change.added.Refetch || change.added.Source.Blob != archive.Source.Blob),
-		archive.State.Pending() && archive.servesOlderText():
+		(archive.State.Pending() || byConnector) && (archive.servesOlderText() || archive.Live == nil && archive.Version > 1):
 		if c.deferred = true; archive.Live != nil {
 			c.now.Metadata, c.now.Types = c.was.Metadata, c.was.Types
 		}
@@ -213,21 +221,21 @@ func (c *cascade) eventsFor(d *Document, own documentChange) (events []Event) {
 	if c.deleted != nil {
 		return []Event{&DocumentDeleteRequested{ID: d.ID, By: c.deleted.By, Expired: c.deleted.Expired}}
 	}
-	if c.access != nil && own.access == nil && d.Source.File == "" && c.follows(d) {
+	if c.access != nil && own.access == nil && d.Source.File == "" && (c.follows(d) || c.binding) {
 		rule := c.access.Access
-		if c.deferred {
+		if c.deferred || !c.follows(d) {
 			for _, kept := range append(d.heldRules(), d.access) {
 				rule = c.policy.intersect(kept, rule)
 			}
 		}
 		if rule.id() != d.Rule {
-			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: rule})
+			events = append(events, &DocumentAccessChanged{ID: d.ID, Access: rule, Site: c.access.Site})
 		}
 	}
 	if is := d.following(c.was, c.now); own.description == nil && !is.same(d.description()) {
 		events = append(events, &DocumentUpdated{ID: d.ID, Description: is})
 	}
-	return events
+	return append(events, linkMember(d.ID, d, c.item)...)
 }
 
 // servedDescription returns the description with the metadata that came with the searchable version.

@@ -8,22 +8,53 @@ import (
 // An archive's bytes contain the text of all its members. These rules keep an archive from being a way around
 // the access rules and the erasure of its members.
 
-// followers returns a predicate for the members that have no rule of their own. They have none, or their archive's,
-// or the narrower one that they keep while its new content is not expanded.
+// followers returns a predicate for the members that have no rule of their own.
 func (ac *Access) followers(archive *Document) func(*Document) bool {
+	ids := ac.followedRules(archive) // for the members in snapshots of earlier releases, which no connector has added
+	return func(d *Document) bool {
+		return !d.guards().OwnRule && (archive.Item != nil || slices.Contains(ids, d.Rule))
+	}
+}
+
+// differsFromArchive reports whether a document is a member with a rule that its archive would not give it.
+func (ac *Access) differsFromArchive(d *Document) bool {
+	archive := ac.docs.get(d.Archive())
+	return archive != nil && !slices.Contains(ac.followedRules(archive), d.Rule)
+}
+
+// setOwnRule sets [Guards.OwnRule] of a document that is being changed.
+func (d *Document) setOwnRule(own bool) {
+	if g := d.guards(); g.OwnRule != own {
+		g.OwnRule = own
+		d.Guards = new(g)
+	}
+}
+
+// followedRules returns the ids of the rules that an archive gives its members: none, its own, or the narrower one
+// that they keep while its new content is not expanded.
+func (ac *Access) followedRules(archive *Document) []string {
 	ids := []string{""}
 	var narrowed *AccessRule
 	for _, rule := range append(archive.heldRules(), archive.access) {
 		narrowed = ac.Policy().intersect(narrowed, rule)
 		ids = append(ids, rule.id(), narrowed.id())
 	}
-	return func(d *Document) bool { return slices.Contains(ids, d.Rule) }
+	return ids
 }
 
 // memberRule returns the rule for a file of an archive with new content. d is its document, or nil. A rule of its
 // own is never widened.
 func (ac *Access) memberRule(archive, d *Document, r AddRequest, follows func(*Document) bool) *AccessRule {
-	if moved := ac.inheritedRule(r, func(o *Document) bool { return o.Archive() == archive.ID && !follows(o) }); moved != nil {
+	moved := ac.inheritedRule(r, func(o *Document) bool {
+		if o.Archive() == archive.ID {
+			return !follows(o)
+		}
+		return archive.Site != "" && ac.isRuledByHand(o, archive.Site)
+	})
+	if moved != nil && archive.Site != "" { // it may come from a place with more readers
+		return ac.Policy().intersect(moved, archive.access)
+	}
+	if moved != nil {
 		return moved
 	}
 	if d == nil || follows(d) {
@@ -37,11 +68,6 @@ func (ac *Access) memberRule(archive, d *Document, r AddRequest, follows func(*D
 		rule = p.intersect(archive.access, rule)
 		if earlier := d.guards().Rules; len(earlier) > 0 {
 			rule = p.intersect(rule, earlier[len(earlier)-1].rule)
-		}
-	}
-	for _, v := range d.past().Versions {
-		if v.Input != nil && v.Input.Source.SHA256 == r.Source.SHA256 {
-			rule = p.intersect(rule, d.earlierRule(v.Live.Version))
 		}
 	}
 	return rule

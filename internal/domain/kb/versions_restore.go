@@ -102,7 +102,7 @@ func (k *KB) restore(d, was *Document, input *Input) (events []Event, r Restored
 		}
 		switch {
 		case input != nil && !input.Source.Erased() && input.Source.File == d.Source.File: // otherwise deleting a file would miss its document
-			if rule := k.Access.Policy().intersect(d.access, d.earlierRule(was.Live.Version)); rule.id() != d.Rule {
+			if rule := k.Access.Policy().intersectAll(d.access, d.earlierRules(was.Live.Version)); rule.id() != d.Rule {
 				events = slices.Insert(events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: rule}))
 			}
 			r.Version++
