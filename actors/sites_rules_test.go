@@ -1,10 +1,15 @@
 package actors_test
 
 import (
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/parse"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -31,6 +36,38 @@ func TestChangedSelectorsExtractUnchangedPagesAgain_K4(t *testing.T) {
 			}
 			c.wantRun("after "+selector, c.sync(false), outcome{changed: 1}, "")
 			c.wantRun("again", c.sync(false), outcome{unchanged: 1}, "")
+		}
+	})
+}
+
+func TestBlocksThatRepeatAcrossASiteAreIndexedOnce_K4(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{}, func(t *testing.T, w *world) {
+		const pages, banner = 15, "Our spring fair opens on Saturday, with free coffee for every visitor."
+		c := w.created("notes")
+		c.follow(0)
+		for n := range pages {
+			w.web.set(fmt.Sprint("/", n), fmt.Sprintf("<html><p>Lamp %d<div>%s</div>", n, banner))
+		}
+		c.wantRun("first", c.sync(false), outcome{added: pages}, "")
+		w.web.set("/7", "<html><div>"+banner+"</div><p>Lamp 7 is sold out")
+		c.wantRun("second", c.sync(false), outcome{changed: 1, unchanged: pages - 1}, "")
+		mediaTypes, all := make(map[string]string), ""
+		for _, e := range w.events("notes") {
+			var added kb.DocumentAdded
+			if e.Type == added.Type() && json.Unmarshal(e.Data, &added) == nil {
+				mediaTypes["/"+added.Name] = added.MediaType
+			}
+		}
+		for path, mediaType := range mediaTypes {
+			parsed, err := parse.Parse(t.Context(), parse.FromBytes(path, mediaType, []byte(w.web.pages[path])))
+			if asked, _ := w.web.count(path); err != nil || asked != 2 {
+				t.Fatalf("%s was requested %d times in two runs: %v", path, asked, err)
+			}
+			all += parsed.Text
+		}
+		if strings.Count(all, banner) != 1 || strings.Count(all, "Lamp") != pages {
+			t.Errorf("the pages have the text %q", all)
 		}
 	})
 }

@@ -11,13 +11,12 @@ import (
 	"sync"
 
 	"granary.dev/granary/actors/ingest"
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/connector/website"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/pagerules"
 	"granary.dev/granary/internal/pipeline/site"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // crawl is the part of a run that reads a website. Pages have no ids or fingerprints, so only fetching them shows
@@ -30,6 +29,8 @@ type crawl struct {
 	held       map[string]*change // by page URL
 	heldBytes  int
 	redirected map[string][]*kb.Document // by the listed page that their pages redirect to
+	fresh      map[string]*change        // new pages of the sample, by URL; nil once it is fetched
+	template   func() *pagerules.Template
 }
 
 // newCrawl makes the run's requests carry the website's secret headers.
@@ -59,10 +60,7 @@ func (r *crawl) run() {
 	r.followRedirects(list)
 	pages := r.pagesToSync(list)
 	r.listed.Store(int32(len(pages)))
-	r.forEachPage(pages, func(p site.Page) {
-		r.syncPage(list, p)
-		r.done.Add(1)
-	})
+	r.syncPages(list, pages)
 	if r.unreachable == nil { // otherwise their redirects are unknown, so they may only have moved
 		for _, d := range r.unlistedDocuments(list) {
 			r.gone = append(r.gone, d.ID)
@@ -157,25 +155,19 @@ func (r *crawl) followRedirects(list *site.Listing) {
 		}
 	})
 	for to, sources := range moved {
-		if from := sources[0]; len(sources) == 1 && r.move(r.known[from], to) == nil {
+		if from := sources[0]; len(sources) == 1 && r.movePage(r.known[from], to) == nil {
 			r.known[to] = r.known[from]
 			delete(r.known, from)
 		}
 	}
 }
 
-// move asks the knowledge base to change a document's origin to its page's new URL.
-func (r *crawl) move(d *kb.Document, to string) error {
-	m := &nodev1.MoveDocument{DocumentId: d.ID, Origin: to, Site: r.Site.ID, SiteRun: r.Number}
-	if d.Name == pageName(d.Origin) {
-		m.DisplayName = pageName(to)
+// movePage gives a document its page's new URL. A name that was set by hand stays.
+func (r *crawl) movePage(d *kb.Document, to string) error {
+	if d.Name != pageName(d.Origin) {
+		return r.move(d, to, "")
 	}
-	reply, err := r.ask(r.ctx, &nodev1.KnowledgeBaseCall{Header: r.header(fmt.Sprintf("%s/%d/%s/%s", r.Site.ID, r.Number, d.ID, to)),
-		Operation: &nodev1.KnowledgeBaseCall_MoveDocument{MoveDocument: m}})
-	if err == nil && reply.GetError() != nil {
-		err = wire.ErrorOf(reply.GetError())
-	}
-	return err
+	return r.move(d, to, pageName(to))
 }
 
 // recordResponse counts consecutive pages without a response. The caller holds r.mu.

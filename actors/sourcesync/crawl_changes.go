@@ -68,6 +68,11 @@ func (r *crawl) summarizeStored(d *kb.Document) (site.Summary, error) {
 	if d.Source.Size > site.MaxSample {
 		return site.Summary{Text: site.MaxSample, Fingerprint: sha256.Sum256([]byte(d.Source.SHA256))}, nil
 	}
+	stored, err := r.readStored(d)
+	return stored.Summarize(d.Origin, cmp.Or(d.Source.MediaType, d.MediaType)), err
+}
+
+func (r *crawl) readStored(d *kb.Document) (*site.Sample, error) {
 	var stored site.Sample
 	blob, _, err := r.cfg.Blobs.OpenBlob(r.ctx, r.scope.Tenant, d.Source.Blob)
 	if err == nil {
@@ -77,7 +82,7 @@ func (r *crawl) summarizeStored(d *kb.Document) (site.Summary, error) {
 	if errors.Is(err, journal.ErrNotFound) { // there is no source to protect
 		err = nil
 	}
-	return stored.Summarize(d.Origin, cmp.Or(d.Source.MediaType, d.MediaType)), err
+	return &stored, err
 }
 
 // hold keeps a change for [crawl.applyChanges].
@@ -154,6 +159,11 @@ func (r *crawl) applyChange(list *site.Listing, p site.Page) error {
 	if c.body == nil {
 		return r.updateWithRetry(list, p, d, c)
 	}
+	return r.addHeld(p, c)
+}
+
+// addHeld adds a page from memory.
+func (r *crawl) addHeld(p site.Page, c *change) error {
 	w, err := r.cfg.Blobs.CreateBlob(r.ctx, r.scope.Tenant)
 	if err != nil {
 		return err
@@ -163,7 +173,7 @@ func (r *crawl) applyChange(list *site.Listing, p site.Page) error {
 	if _, err := w.Write(data); err != nil {
 		return err
 	}
-	return r.add(p, d, c.got, w)
+	return r.add(p, r.known[p.URL], c.got, c.body, w)
 }
 
 // resolveRedirects marks the documents as gone whose pages redirect to another listed page. Several

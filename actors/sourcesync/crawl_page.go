@@ -106,7 +106,7 @@ func (e *redirectError) Error() string { return "the page redirects to " + e.to 
 // errDuplicate means that a new page is a copy of another page of the website.
 var errDuplicate = errors.New("the page is a duplicate")
 
-// errHeld means that the outcome of a page is decided at the end of the run.
+// errHeld means that the outcome of an item is decided later in the run.
 var errHeld = errors.New("the change is held")
 
 // update fetches a page. It adds the page if document d is nil, and holds a change of d. approved is the
@@ -137,7 +137,10 @@ func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved
 		return nil
 	}
 	if _, inspectable := body.Bytes(); d == nil || d.Source.Blob == "" || !inspectable {
-		return r.add(p, d, got, w)
+		if r.holdFresh(p, got, body) {
+			return errHeld
+		}
+		return r.add(p, d, got, body, w)
 	}
 	c, err := r.inspectPage(d, got, body)
 	switch {
@@ -149,16 +152,16 @@ func (r *crawl) update(list *site.Listing, p site.Page, d *kb.Document, approved
 	case c.shrinks() && !approved.shrinks():
 		return unstableError()
 	}
-	return r.add(p, d, got, w)
+	return r.add(p, d, got, body, w)
 }
 
 // add commits a page's blob, and asks the knowledge base to add it as a document or as a new version.
-func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, w journal.BlobWriter) error {
+func (r *crawl) add(p site.Page, d *kb.Document, got fetch.Meta, body *site.Sample, w journal.BlobWriter) error {
 	blob, err := w.Commit(r.ctx)
 	if err != nil {
 		return err
 	}
-	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: r.pageRules().Apply(got.MediaType)}
+	spec := &granaryv1.DocumentSpec{KnowledgeBase: wire.KBName(r.kbID), Origin: p.URL, MediaType: r.mediaType(p, got, body)}
 	if d == nil {
 		spec.DisplayName = pageName(p.URL) // an existing document keeps its name
 	}

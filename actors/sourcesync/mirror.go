@@ -41,16 +41,19 @@ type mirror struct {
 	groups *groupSync
 
 	// Guarded by Run.mu.
-	present        map[string]bool // by origin: whether a document's item was last listed as existing
-	unsettled      bool            // a change was not stored, so the cursor must not pass it
-	stale          bool            // a permission change may not have been stored
+	present        map[string]bool        // by origin: whether a document's item was last listed as existing
+	held           map[string]heldArchive // by origin
+	unsettled      bool                   // a change was not stored, so the cursor must not pass it
+	stale          bool                   // a permission change may not have been stored
 	notBefore      time.Time
 	warned         int
 	warning        string // the first one, with its path
 	sourceWarnings []string
 }
 
-func newMirror(r *Run) *mirror { return &mirror{Run: r, present: make(map[string]bool)} }
+func newMirror(r *Run) *mirror {
+	return &mirror{Run: r, present: make(map[string]bool), held: make(map[string]heldArchive)}
+}
 
 // open makes the connector. The caller closes its connections with the returned function.
 func (m *mirror) open() (closeIdle func(), err error) {
@@ -96,6 +99,9 @@ func (m *mirror) run() {
 	defer closeIdle()
 	m.groups = newGroupSync(m)
 	cursor, err := m.listWithRetries()
+	if err == nil && m.unreachable == nil {
+		err = m.syncHeldArchives()
+	}
 	if m.warned > 0 {
 		m.note("%d with permissions that could not be read completely, such as %.800s", m.warned, m.warning)
 	}
@@ -150,6 +156,7 @@ func (m *mirror) listWithRetries() (string, error) {
 			return cursor, err
 		}
 		clear(m.present)
+		clear(m.held)
 		m.unsettled, m.stale, m.warned = false, false, 0
 		m.result = kb.RunResult{Incremental: m.result.Incremental, Notes: m.result.Notes}
 		m.listed.Store(0)

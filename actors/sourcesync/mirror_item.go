@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -43,6 +44,8 @@ func printable(s string, maxBytes int) string {
 		return r
 	}, strings.ToValidUTF8(s, "\uFFFD")), maxBytes)
 }
+
+func itemName(item connector.Item) string { return printable(cmp.Or(item.Path, item.ID), 1000) }
 
 // safeLink returns a link if it is a web address without credentials, because clients render it.
 func safeLink(link string) string {
@@ -94,6 +97,7 @@ func (m *mirror) match(item connector.Item) (origin string, d *kb.Document, sele
 	origin, selected = m.originOf(item), !item.Deleted && m.patterns.selects(item.Path)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	delete(m.held, origin)
 	if d = m.known[origin]; d != nil {
 		m.present[d.Origin] = selected
 	}
@@ -117,7 +121,7 @@ func (m *mirror) sync(item connector.Item, withContent bool) {
 	if !selected {
 		return
 	}
-	w := &wanted{origin: origin, name: printable(cmp.Or(item.Path, item.ID), 1000),
+	w := &wanted{origin: origin, name: itemName(item),
 		item: kb.SourceItem{Fingerprint: storable(item.Fingerprint, 256), Link: safeLink(item.Link), SetsAccess: item.Access != nil}}
 	described := false
 	err := m.guard(func() (err error) {
@@ -129,7 +133,9 @@ func (m *mirror) sync(item connector.Item, withContent bool) {
 		}
 		return m.fetchWithRetries(item, w, d == nil)
 	})
-	m.record(w.name, err, described)
+	if !errors.Is(err, errHeld) {
+		m.record(w.name, err, described)
+	}
 }
 
 // ruleFor converts an item's permissions, and stores the groups that they name.
@@ -180,6 +186,10 @@ func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool) er
 	}
 	for attempt := 1; ; attempt++ {
 		blob, err := m.fetch(item)
+		if err == nil && isNew && m.holdArchive(item, blob.SHA256) {
+			_ = m.cfg.Blobs.DeleteBlob(m.ctx, m.scope.Tenant, blob.ID) // on failure it is garbage-collected
+			return errHeld
+		}
 		if err == nil {
 			return m.put(w, item, &blob)
 		}

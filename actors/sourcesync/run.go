@@ -76,7 +76,8 @@ type Run struct {
 
 	listed, done atomic.Int32
 	mu           sync.Mutex
-	known        map[string]*kb.Document // by origin
+	known        map[string]*kb.Document   // by origin
+	archives     map[string][]*kb.Document // the known ones, by [kb.Document.Hashes]
 	result       kb.RunResult
 	checkpoint   *kb.Checkpoint
 	gone         []string          // IDs of the documents whose items are gone
@@ -89,7 +90,7 @@ type Run struct {
 // base's mailbox. A run that was started ends by telling a [Result].
 func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *kb.Connector, run *kb.ConnectorRun, tell func(any)) *Run {
 	r := &Run{cfg: cfg, scope: journal.Scope{Tenant: id.Tenant, UID: k.UID()}, kbID: id.ID, Site: s, Number: run.Number, Attempt: uuid.NewString(),
-		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document)}
+		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document), archives: make(map[string][]*kb.Document)}
 	c := r.connection()
 	r.patterns, r.pacer = newPatterns(c.Include, c.Exclude), newPacer(c.RequestsPerMinute)
 	prefix := originPrefix(s.ID)
@@ -97,8 +98,13 @@ func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *
 		prefix = "http"
 	}
 	for d := range k.Documents.All {
-		if d.State != kb.StateDeleting && strings.HasPrefix(d.Origin, prefix) {
-			r.known[d.Origin] = d
+		if d.State == kb.StateDeleting || !strings.HasPrefix(d.Origin, prefix) {
+			continue
+		}
+		if r.known[d.Origin] = d; k.Documents.HasMembers(d.ID) || d.Source.Erased() {
+			for _, hash := range d.Hashes() {
+				r.archives[hash] = append(r.archives[hash], d)
+			}
 		}
 	}
 	r.ctx, r.Cancel = context.WithCancel(ctx)
@@ -200,6 +206,17 @@ func (r *Run) addBlob(blob, spanName string, m *nodev1.KnowledgeBaseCall) (*node
 		return nil, wire.ErrorOf(reply.GetError())
 	}
 	return reply.GetAddDocument(), nil
+}
+
+// move asks the knowledge base to change a document's origin, and its name unless that is empty.
+func (r *Run) move(d *kb.Document, to, name string) error {
+	m := &nodev1.MoveDocument{DocumentId: d.ID, Origin: to, DisplayName: name, Site: r.Site.ID, SiteRun: r.Number}
+	reply, err := r.ask(r.ctx, &nodev1.KnowledgeBaseCall{Header: r.header(fmt.Sprintf("%s/%d/%s/%s", r.Site.ID, r.Number, d.ID, to)),
+		Operation: &nodev1.KnowledgeBaseCall_MoveDocument{MoveDocument: m}})
+	if err == nil && reply.GetError() != nil {
+		err = wire.ErrorOf(reply.GetError())
+	}
+	return err
 }
 
 func (r *Run) isUnreachable() bool {

@@ -73,7 +73,7 @@ func (w *world) deleteKB() {
 // backup is the tenant's part of a backup, and the way back to the model of that time.
 type backup struct {
 	data   []byte
-	rewind func()
+	rewind func(keepRevoked bool)
 	moved  []*document // a move erases the document at the old path, so a restore withholds it
 }
 
@@ -87,8 +87,12 @@ func (w *world) createBackup() {
 }
 
 // restoreBackup restores the knowledge base under a new name. What was erased since the backup stays erased.
+// If the original still exists, nobody gets back a text that was taken from them.
 func (w *world) restoreBackup() {
-	w.deleteKB()
+	exists := pick(w, true, false)
+	if w.note("the original exists: %t", exists); !exists {
+		w.deleteKB()
+	}
 	spec := &granaryv1.RestoreBackupSpec{SourceTenant: w.tenant, SourceKnowledgeBase: w.kb, KnowledgeBase: w.kb + "x"}
 	stream, err := w.server.Operator.Backups.RestoreBackup(w.Context())
 	w.check(nil, err)
@@ -97,7 +101,9 @@ func (w *world) restoreBackup() {
 		_ = stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Data{Data: part}}) // the response has the error
 	}
 	w.check(stream.CloseAndReceive())
-	w.backup.rewind()
+	if w.backup.rewind(exists); exists {
+		w.deleteKB()
+	}
 	for _, d := range w.backup.moved {
 		w.erase(d)
 	}

@@ -89,6 +89,17 @@ func (p policy) or(rules ...*rule) policy {
 	return out
 }
 
+// frozen returns the policy with the present lists of the named rule.
+func (p policy) frozen() (out policy) {
+	for _, r := range p {
+		if r.id != "" {
+			r = &rule{allow: r.allow, deny: r.deny}
+		}
+		out = append(out, r)
+	}
+	return out
+}
+
 func (p policy) may(who *reader) bool {
 	return slices.ContainsFunc(p, func(r *rule) bool { return r.admits(who) })
 }
@@ -120,6 +131,8 @@ type text struct {
 	erased bool
 	// copied means that a previous version has the same text. That version keeps the rule that it had when it was replaced.
 	copied bool
+	// held has the document's rule from before each later version. A wider rule for new content does not lift it.
+	held []policy
 }
 
 // markerPattern matches markers, which are words that no stemmer changes.
@@ -130,7 +143,8 @@ func (t *text) content() string { return "The dossier " + t.marker + " is filed.
 
 // may reports whether the reader may get the text. The document's guard also governs its previous versions.
 func (t *text) may(who *reader) bool {
-	return !t.erased && t.guard.may(who) && (t.doc == nil || t.doc.may(who))
+	return !t.erased && t.guard.may(who) && (t.doc == nil || t.doc.may(who)) &&
+		!slices.ContainsFunc(t.held, func(p policy) bool { return !p.may(who) })
 }
 
 func (t *text) must(who *reader) bool { return t.guard.must(who) && t.doc.must(who) }
@@ -195,6 +209,9 @@ func (m *model) document(k kind, key string) *document {
 // put makes t the next version of d. Without a rule, it keeps the document's. Earlier texts keep theirs:
 // a wider rule for new content does not open them.
 func (m *model) put(d *document, t *text, r *rule, public bool) {
+	for _, earlier := range m.textsOf(d) {
+		earlier.held = append(slices.Clip(earlier.held), d.access)
+	}
 	if r != nil {
 		d.access = policy{r}
 	}
@@ -206,6 +223,10 @@ func (m *model) put(d *document, t *text, r *rule, public bool) {
 func (m *model) setRule(d *document, r *rule) {
 	d.access = policy{r}
 	for _, t := range m.textsOf(d) {
+		t.held = slices.Clone(t.held)
+		for i, p := range t.held {
+			t.held[i] = p.or(r)
+		}
 		if t.access = t.access.or(r); t == d.current && !t.copied {
 			t.access = d.access
 		}
@@ -229,7 +250,7 @@ func (m *model) erase(d *document) {
 
 // snapshot returns a function that takes the model back to now, except that erased texts stay erased,
 // and later ones are erased.
-func (m *model) snapshot() (restore func()) {
+func (m *model) snapshot() (restore func(keepRevoked bool)) {
 	docs, texts, named := map[*document]document{}, map[*text]text{}, *m.named
 	order := slices.Clone(m.docs)
 	for _, d := range m.docs {
@@ -238,10 +259,17 @@ func (m *model) snapshot() (restore func()) {
 	for _, t := range m.texts {
 		texts[t] = *t
 	}
-	return func() {
+	return func(keepRevoked bool) {
+		present := map[*document]policy{} // any of these may narrow the restored document
 		for _, t := range m.texts {
+			if keepRevoked && t.doc != nil {
+				present[t.doc] = present[t.doc].or(slices.Concat(t.access, t.doc.access).frozen()...)
+			}
 			if saved := texts[t]; saved.doc != nil {
-				t.guard = saved.guard
+				if keepRevoked && docs[t.doc].current == t {
+					saved.held = append(slices.Clip(saved.held), t.access.frozen())
+				}
+				t.guard, t.held = saved.guard, saved.held
 			} else if t.doc != nil {
 				t.erased = true
 			}
@@ -249,6 +277,7 @@ func (m *model) snapshot() (restore func()) {
 		m.docs = slices.DeleteFunc(order, func(d *document) bool { return !slices.Contains(m.docs, d) })
 		for _, d := range m.docs {
 			*d = docs[d]
+			d.access = d.access.or(present[d]...)
 		}
 		*m.named = named
 	}

@@ -15,7 +15,7 @@ import (
 
 // The operations on a ZIP archive and on a connector's files.
 
-const archiveID = "pack"
+const archiveID, archiveName = "pack", "pack.zip"
 
 var memberPaths = []string{"one.txt", "two.txt", "three.txt"}
 
@@ -43,11 +43,33 @@ func (w *world) addArchive() {
 	members[pick(w, memberPaths...)] = w.newText()
 	if w.find(archive, archiveID) == nil {
 		members[pick(w, memberPaths...)] = w.newText()
+		if pick(w, true, false) && !isLeftOut("connector: archive") {
+			w.archiveFile = "in/" + archiveName
+		}
 	}
-	e := edition{id: archiveID, rule: w.pickRuleOrNone(), public: pick(w, true, false)}
+	if w.syncsArchive() {
+		w.note("synced")
+		w.storeFile(w.archiveFile, w.zip(members))
+		w.putArchive(edition{}, members, w.reader("admin"))
+		w.sync()
+		return
+	}
+	e := edition{id: w.archiveDocument(), rule: w.pickRuleOrNone(), public: pick(w, true, false)}
 	w.note("%v, public %t", e.rule, e.public)
-	w.check(w.admin.Documents.CreateDocument(w.Context(), upload(w.spec("pack.zip", e), w.zip(members))))
+	w.check(w.admin.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members))))
 	w.putArchive(e, members, w.reader("admin"))
+}
+
+func (w *world) syncsArchive() bool { return w.archiveFile != "" }
+
+func (w *world) hasUploadedArchive() bool { return has(archive)(w) && !w.syncsArchive() }
+
+// archiveDocument returns the id of the archive, which a connector may have chosen.
+func (w *world) archiveDocument() string {
+	if a := w.find(archive, archiveID); a != nil {
+		return path.Base(a.name)
+	}
+	return archiveID
 }
 
 // putArchive models a new version of the archive. It leaves the members alone that are hidden from who adds it.
@@ -113,8 +135,8 @@ func (w *world) hiddenMembers() (hidden map[*document]*text) {
 // replaceArchiveAsEditor must not change or delete a member that is hidden from the editor.
 func (w *world) replaceArchiveAsEditor() {
 	hidden := w.hiddenMembers()
-	e, members := edition{id: archiveID, public: pick(w, true, false)}, map[string]*text{pick(w, memberPaths...): w.newText()}
-	if w.refused(w.editor.Documents.CreateDocument(w.Context(), upload(w.spec("pack.zip", e), w.zip(members)))) {
+	e, members := edition{id: w.archiveDocument(), public: pick(w, true, false)}, map[string]*text{pick(w, memberPaths...): w.newText()}
+	if w.refused(w.editor.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members)))) {
 		return
 	}
 	w.putArchive(e, members, w.reader("editor"))
@@ -141,12 +163,6 @@ func (w *world) deleteArchiveAsEditor() {
 
 // writeFile creates or changes a file of the share. The connector is created with the first one.
 func (w *world) writeFile() {
-	if w.folder == "" {
-		w.folder = fmt.Sprintf("/%s-%s/", w.tenant, w.kb)
-		for _, dir := range []string{"", "in", "out"} {
-			w.check(nil, w.server.share.Mkdir(w.Context(), w.folder+dir, 0o700))
-		}
-	}
 	files := w.ofKind(file)
 	key := fmt.Sprintf("in/file%d.txt", len(w.steps))
 	if len(files) > w.random.IntN(2) {
@@ -154,30 +170,51 @@ func (w *world) writeFile() {
 	}
 	t := w.newText()
 	w.note("%s = %s", key, t.marker)
-	w.storeFile(key, t)
+	w.storeFile(key, t.content())
 	w.put(w.document(file, key), t, nil, false)
 	w.sync()
 }
 
-func (w *world) storeFile(key string, t *text) {
+func (w *world) storeFile(key, content string) {
+	if w.folder == "" {
+		w.folder = fmt.Sprintf("/%s-%s/", w.tenant, w.kb)
+		for _, dir := range []string{"", "in", "out"} {
+			w.check(nil, w.server.share.Mkdir(w.Context(), w.folder+dir, 0o700))
+		}
+	}
 	f, err := w.server.share.OpenFile(w.Context(), w.folder+key, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	w.check(nil, err)
-	w.check(io.WriteString(f, t.content()))
+	w.check(io.WriteString(f, content))
 	w.check(nil, f.Close())
 }
 
 // moveFile moves a file to the other folder. It keeps its rule.
 func (w *world) moveFile() {
 	d := pick(w, w.ofKind(file)...)
-	if texts := w.textsOf(d); d.current != texts[len(texts)-1] {
-		w.note("skipped") // after a restore the document has other bytes than its file, and the server cannot recognize the move
-		return
-	}
-	to := map[string]string{"in": "out", "out": "in"}[path.Dir(d.key)] + "/" + path.Base(d.key)
-	w.note("%s to %s", d.key, to)
-	w.check(nil, w.server.share.Rename(w.Context(), w.folder+d.key, w.folder+to))
-	if d.key = to; w.backup != nil {
+	if d.key = w.rename(d.key); w.backup != nil {
 		w.backup.moved = append(w.backup.moved, d)
+	}
+	w.sync()
+}
+
+func (w *world) rename(key string) string {
+	to := map[string]string{"in": "out", "out": "in"}[path.Dir(key)] + "/" + path.Base(key)
+	w.note("%s to %s", key, to)
+	w.check(nil, w.server.share.Rename(w.Context(), w.folder+key, w.folder+to))
+	return to
+}
+
+// moveArchive changes nothing in the model: members keep their rules, and erased ones stay erased.
+func (w *world) moveArchive() {
+	w.archiveFile = w.rename(w.archiveFile)
+	w.sync()
+}
+
+func (w *world) removeArchive() {
+	w.check(nil, w.server.share.RemoveAll(w.Context(), w.folder+w.archiveFile))
+	w.archiveFile = ""
+	for _, d := range w.ofKind(archive, member) {
+		w.erase(d)
 	}
 	w.sync()
 }
@@ -192,6 +229,11 @@ func (w *world) removeFile() {
 
 // sync runs the connector. Each knowledge base names its own, because a reused id takes over the former connector's documents.
 func (w *world) sync() {
+	for _, t := range w.texts { // the run undoes a restore, and the text that returns brings its rules
+		if t.copied && t.doc != nil && (t.doc.kind == file || t.doc.kind == member && w.syncsArchive()) {
+			t.doc.guard = t.doc.or(t.guard)
+		}
+	}
 	name := w.kbName() + "/connectors/" + w.kb
 	if !w.hasConnector {
 		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{Parent: w.kbName(), ConnectorId: w.kb,
@@ -215,5 +257,5 @@ func (w *world) forgetConnector() {
 	for _, d := range w.ofKind(file) {
 		d.kind = unsynced
 	}
-	w.folder, w.hasConnector = "", false
+	w.folder, w.archiveFile, w.hasConnector = "", "", false
 }

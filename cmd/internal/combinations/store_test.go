@@ -13,7 +13,7 @@ import (
 const all = 10_000
 
 // checkStore looks for erased texts in the decrypted store, if the step erased one. It reads journals,
-// snapshots, indexes, chunks and blobs. Stored conversations are left out: the manual says that they remain.
+// snapshots, indexes, chunks, blobs, and the entries that hold conversations, drafts and search logs.
 func (w *world) checkStore() {
 	if isLeftOut("route store") || !slices.ContainsFunc(w.texts, func(t *text) bool { return t.erased && !w.scanned[t] }) {
 		return
@@ -25,6 +25,7 @@ func (w *world) checkStore() {
 		w.scanState(b)
 		w.scanChunks(b)
 		w.scanBlobs(b.tenant)
+		w.scanEntries(b.tenant)
 	}
 }
 
@@ -81,5 +82,19 @@ func (w *world) scanBlobs(tenant string) {
 			err = errors.Join(err, body.Close())
 		}
 		w.scan("a source", data, err)
+	}
+}
+
+func (w *world) scanEntries(tenant string) {
+	store := w.server.Store()
+	var keys []string
+	for initial := 'a'; initial <= 'z'; initial++ { // a prefix cannot be empty
+		more, err := store.ListEntries(w.Context(), tenant, string(initial))
+		w.check(nil, err)
+		keys = append(keys, more...)
+	}
+	for _, key := range keys {
+		value, err := store.GetEntry(w.Context(), tenant, key)
+		w.scan("the entry "+key, value, err)
 	}
 }

@@ -118,6 +118,7 @@ type world struct {
 	revisions     []int64 // after each step, in this knowledge base
 	folder        string  // in the share
 	hasConnector  bool
+	archiveFile   string  // in the folder, if the connector delivers the archive
 	feedback      []*text // of ada
 	draft         *draft
 	backup        *backup
@@ -281,7 +282,11 @@ func (w *world) pickRuleOrNone() *rule {
 
 // identify returns the model's document for a listed one, by its text if it has one, and notes that text.
 func (w *world) identify(listed *granaryv1.Document) *document {
-	if id := path.Base(listed.GetName()); id == archiveID || listed.GetSearchableVersion() == 0 { // such as a failed edition after an import
+	id := path.Base(listed.GetName())
+	if path.Base(listed.GetDisplayName()) == archiveName {
+		id = archiveID
+	}
+	if id == archiveID || listed.GetSearchableVersion() == 0 { // such as a failed edition after an import
 		d := cmp.Or(w.find(archive, id), w.find(plain, id))
 		if d == nil {
 			w.Fatalf("%v was erased, or has no text", listed)

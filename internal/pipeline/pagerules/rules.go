@@ -48,7 +48,7 @@ func (r Rules) params() map[string]string {
 // Apply returns the media type of a page with these rules in place of its own. Other types are returned unchanged.
 func (r Rules) Apply(mediaType string) string {
 	kind, own, _ := mime.ParseMediaType(mediaType) // the type is valid even if a parameter is not
-	if has, err := Of(mediaType); err == nil && has == r || kind != "text/html" && kind != "application/xhtml+xml" {
+	if has, err := Of(mediaType); err == nil && has == r || !isHTML(kind) {
 		return mediaType
 	}
 	params := r.params()
@@ -57,6 +57,8 @@ func (r Rules) Apply(mediaType string) string {
 	}
 	return mime.FormatMediaType(kind, params)
 }
+
+func isHTML(kind string) bool { return kind == "text/html" || kind == "application/xhtml+xml" }
 
 // CheckSize returns an error if the rules do not fit into a media type.
 func (r Rules) CheckSize() error {

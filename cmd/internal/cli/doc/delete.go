@@ -62,6 +62,8 @@ func deleteDocument(ctx context.Context, s *cmdutil.Session, out *output.Printer
 	}
 	res, err := cmdutil.Call(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{Name: name, RequestId: cmdutil.RequestID()})
 	switch source := output.OneLine(resource.LastSegment(d.GetConnector())); {
+	case err == nil && d.GetArchive() != "":
+		out.Notef("this document comes back if its archive %s is added or synced with other content; remove the file from the archive", resource.DocID(d.GetArchive()))
 	case err != nil || d.GetConnector() == "":
 	case d.GetSite() != "":
 		out.Notef("the next sync of website %s adds %s again, unless you exclude it in the website's settings", source, output.OneLine(d.GetOrigin()))

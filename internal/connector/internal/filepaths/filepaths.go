@@ -20,7 +20,7 @@ func Skips(path string) bool {
 			return true
 		}
 	}
-	return sources.Unsupported(path) || sources.IsArchive(path) // a connector tracks one document for each item
+	return sources.Unsupported(path)
 }
 
 // ID returns the id of a file that is known only by its path. Unlike [Display], it keeps apart paths that

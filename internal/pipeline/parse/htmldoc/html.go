@@ -8,6 +8,7 @@ import (
 	"golang.org/x/net/html/atom"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/pagerules"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -16,6 +17,13 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	selected, err := selectionOf(j)
 	if err != nil {
 		return nil, err
+	}
+	if selected.mainContent && pagerules.HasRepeated(j.In.MediaType) {
+		page, err := j.ReadAll()
+		if err != nil {
+			return nil, err
+		}
+		t.Text = pagerules.DropRepeated(j.In.MediaType, page, t.Text)
 	}
 	b := j.NewBuilder()
 	head, err := styledPage(b, t.Text, selected, nil)
