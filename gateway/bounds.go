@@ -18,7 +18,8 @@ import (
 )
 
 // maxRequestValues bounds the fields, list items and map entries of one request message. Two bytes on
-// the wire can become hundreds in memory, so a limit on bytes alone is not enough.
+// the wire can become hundreds in memory, so a limit on bytes alone is not enough. A vector does not grow
+// like that, and counts once.
 const maxRequestValues = 100_000
 
 var errTooManyValues = fmt.Errorf("it has more than %d fields, list items and map entries; send it in smaller parts", maxRequestValues)
@@ -57,6 +58,8 @@ func countJSONValues(data []byte) (n int) {
 			quoted = !quoted
 		case c == '\\':
 			i++
+		case !quoted && c == '[' && bytes.HasSuffix(bytes.TrimRight(data[:i], ": \t\r\n"), []byte(`"vector"`)):
+			n, i = n+1, i+max(0, bytes.IndexAny(data[i+1:], `[]{"`))
 		case !quoted && (c == ',' || c == '{' || c == '['):
 			n++
 		}
@@ -80,6 +83,7 @@ func countWireValues(data []byte, message protoreflect.MessageDescriptor, depth 
 				n += countWireValues(value, field.Message(), depth+1)
 			case field.IsMap(): // an entry counts once, as in JSON
 				n += max(0, countWireValues(value, field.Message(), depth+1)-2)
+			case k == protoreflect.FloatKind: // a vector
 			case k != protoreflect.StringKind && k != protoreflect.BytesKind: // packed numbers
 				n += len(value)
 			}

@@ -31,6 +31,8 @@ func TestOversizedRequestsGetSmallErrors_O3(t *testing.T) {
 		"too many values in binary": {string(binary), "proto", "more than 100000 fields"},
 		"many violations":           {metadata(2000, 70), "json", "spec.metadata"},
 		"a long key":                {metadata(1, 200_000), "json", "the key "},
+		"long vectors":              {`{"spec":{},"chunks":{"chunks":[{"vector": [` + strings.Repeat("1,", 100_001) + `1]}]}}`, "json", "spec.knowledge_base"},
+		"objects as a vector":       {`{"vector":[` + strings.Repeat("{},", 100_001) + `1]}`, "json", "more than 100000 fields"},
 		"commas in a text":          {`{"spec":{},"text":"\"` + strings.Repeat(",", 100_001) + `"}`, "json", "spec.knowledge_base"},
 	} {
 		res, body := w.do(http.MethodPost, granaryv1connect.DocumentServiceCreateDocumentProcedure, c.body,

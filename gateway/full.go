@@ -14,7 +14,7 @@ import (
 // verb says which it is.
 
 // verbs that add.
-var adding = []string{"AddDraft", "Append", "BatchCreate", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
+var adding = []string{"AddDraft", "Append", "BatchCreate", "BatchUpdate", "BatchUpsert", "Commit", "Create", "Give", "Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite", "SetTest", "Upload"}
 
 // verbs that free space, or take access away. BatchChange refuses by itself what does not.
 var freeing = []string{"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Erase", "Remove", "Revoke", "Suspend", "Sweep"}

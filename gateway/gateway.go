@@ -141,7 +141,8 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 			switch spec.Procedure {
 			case granaryv1connect.DocumentServiceCreateDocumentProcedure, granaryv1connect.DocumentServiceAppendUploadProcedure,
 				granaryv1connect.DraftServiceAddDraftSourceProcedure, granaryv1connect.FileServiceCreateFileProcedure,
-				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure:
+				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure, granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
+				granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
 				// 4 MiB inline; JSON escapes and base64 make more of it.
 				return []connecthttp.Option{connecthttp.WithReadMaxBytes(inlineMaxBytes)}
 			case granaryv1connect.DocumentServiceUploadDocumentProcedure, granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure,

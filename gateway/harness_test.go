@@ -131,6 +131,16 @@ func (b *blobs) CreateBlob(_ context.Context, tenant string) (journal.BlobWriter
 	return &blobWriter{store: b, tenant: tenant, hash: sha256.New()}, b.fail
 }
 
+func (b *blobs) PutBlobs(ctx context.Context, tenant string, contents [][]byte) (stored []journal.BlobInfo, _ error) {
+	for _, content := range contents {
+		w := &blobWriter{store: b, tenant: tenant, hash: sha256.New()}
+		w.Write(content)
+		info, _ := w.Commit(ctx)
+		stored = append(stored, info)
+	}
+	return stored, nil
+}
+
 func (w *blobWriter) Write(p []byte) (int, error) {
 	w.hash.Write(p)
 	w.size += int64(len(p))

@@ -11,11 +11,16 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/typedmeta"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // normalizeNumbers checks the metadata numbers and lists of a request and brings them into canonical form.
 // During a rolling upgrade it rejects values that an older node would lose.
 func (g *Gateway) normalizeNumbers(request proto.Message) error {
+	switch request.(type) {
+	case *v1.BatchUpsertDocumentsRequest, *v1.BatchUpdateDocumentsRequest:
+		return nil // the handler validates each record, so that a bad one fails alone
+	}
 	needsUpgrade, err := typedmeta.Normalize(request)
 	if err == nil && needsUpgrade && g.cfg.Upgraded != nil && !g.cfg.Upgraded() {
 		e := kb.UpgradeUnfinished()

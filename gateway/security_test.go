@@ -40,6 +40,8 @@ func unaryMethods(t *testing.T) map[string]string {
 		"GetDocument": "", "ListDocuments": `{"parent":"handbook"}`, "DeleteDocument": "", "CancelDocument": "",
 		"UpdateDocument":       `{"document":{"name":"knowledgeBases/handbook/documents/d1"},"updateMask":"displayName"}`,
 		"BatchChangeDocuments": `{"parent":"handbook","filter":{},"action":"DOCUMENT_ACTION_RETRY"}`,
+		"BatchUpsertDocuments": `{"parent":"handbook","records":[{"documentId":"d1","text":"x"}]}`,
+		"BatchUpdateDocuments": `{"parent":"handbook","updates":[{"documentId":"d1"}]}`,
 		"BatchDeleteDocuments": `{"parent":"handbook","names":["knowledgeBases/handbook/documents/d1"]}`,
 		"ReprocessDocument":    "", "ListChunks": `{"parent":"knowledgeBases/handbook/documents/d1"}`, "GetDocumentText": "", "ListDocumentEvents": "",
 		"CreateSite": `{"parent":"handbook","site":{"address":"https://example.com/"}}`, "GetSite": site, "ListSites": `{"parent":"handbook"}`,
@@ -181,7 +183,7 @@ func TestRoles_B1(t *testing.T) {
 		"ListUnansweredQuestions": true, "DeleteUnansweredQuestions": true, "ListTestQuestions": true, "SuggestTestQuestions": true,
 		"SetTestQuestions": true, "DeleteTestQuestions": true, "CreateTestRun": true, "ListTestRuns": true, "GetTestRun": true,
 		"GetWebhook": true, "ListWebhooks": true, "ListWebhookDeliveries": true,
-		"BatchCreateDocuments": true, "BatchCancelDocuments": true, "CreateFile": true, "DeleteFile": true,
+		"BatchCreateDocuments": true, "BatchUpsertDocuments": true, "BatchUpdateDocuments": true, "BatchCancelDocuments": true, "CreateFile": true, "DeleteFile": true,
 	}
 	for procedure, body := range unaryMethods(t) {
 		if ofOperators(procedure) {

@@ -703,6 +703,75 @@ paths:
                 $ref: "#/components/schemas/BatchCreateDocumentsResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/BatchUpsertDocuments:
+    post:
+      tags:
+        - DocumentService
+      operationId: batchUpsertDocuments
+      summary: Creates or replaces up to 1,000 small documents by id, in one commit
+      description: |-
+        Creates or replaces up to 1,000 small documents by id, in one commit. Unchanged records are
+        skipped. Each record has its own result, and one that fails does not affect the others. Errors:
+        RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the records together.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BatchUpsertDocumentsRequest"
+            example:
+              parent: handbook
+              records:
+                - documentId: faq-1
+                  text: Parking is free.
+                  metadata:
+                    team: office
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BatchUpsertDocumentsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/BatchUpdateDocuments:
+    post:
+      tags:
+        - DocumentService
+      operationId: batchUpdateDocuments
+      summary: Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own result
+      description: |-
+        Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
+        result. The documents are not processed again.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BatchUpdateDocumentsRequest"
+            example:
+              parent: handbook
+              updates:
+                - documentId: faq-1
+                  setMetadata:
+                    votes:
+                      number: 3
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BatchUpdateDocumentsResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.DocumentService/UploadDocument:
     post:
       tags:
@@ -6043,6 +6112,13 @@ components:
             At most 8 KiB in UTF-8.
           type: string
           minLength: 1
+        vector:
+          description: The embedding of the question, as in SearchRequest.
+          type: array
+          items:
+            type: number
+            format: float
+          maxItems: 4096
         retrieval:
           $ref: "#/components/schemas/RetrievalConfig"
           description: Overrides the retrieval settings, as in SearchRequest.
@@ -6480,6 +6556,79 @@ components:
           type: array
           items:
             type: string
+    BatchUpdateDocumentsRequest:
+      type: object
+      required:
+        - parent
+        - updates
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        updates:
+          description: The changes. An invalid one fails in its result.
+          type: array
+          items:
+            $ref: "#/components/schemas/MetadataUpdate"
+          minItems: 1
+          maxItems: 1000
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    BatchUpdateDocumentsResponse:
+      type: object
+      properties:
+        results:
+          description: One result for each update, in the same order.
+          type: array
+          items:
+            $ref: "#/components/schemas/RecordResult"
+    BatchUpsertDocumentsRequest:
+      type: object
+      required:
+        - parent
+        - records
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        records:
+          description: The records. An invalid one fails in its result.
+          type: array
+          items:
+            $ref: "#/components/schemas/Record"
+          minItems: 1
+          maxItems: 1000
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+        batch:
+          description: A batch id of your choice, such as the name of the table. ListDocuments finds the records by it.
+          type: string
+          pattern: ^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$
+          maxLength: 64
+    BatchUpsertDocumentsResponse:
+      type: object
+      properties:
+        results:
+          description: One result for each record, in the same order.
+          type: array
+          items:
+            $ref: "#/components/schemas/RecordResult"
+        pendingCount:
+          description: |-
+            Number of documents in the knowledge base that are queued or being processed. Slow down while
+            it keeps growing.
+          type: string
+          format: int64
     Breaker:
       description: A circuit breaker that a node opened because a dependency failed.
       type: object
@@ -8431,7 +8580,8 @@ components:
         model:
           description: |-
             Id of the embedding model. The server's configuration defines the available models. Default:
-            the server's model for new knowledge bases.
+            the server's model for new knowledge bases. To bring your own vectors, declare an external
+            model as external:{name}/{dimensions}, such as external:text-embedding-3-small/1536.
           type: string
           pattern: ^[A-Za-z0-9][A-Za-z0-9._:/-]*$
           minLength: 1
@@ -8700,7 +8850,9 @@ components:
                       - UPLOAD_INVALID
                       - UPLOAD_TOO_LARGE
                       - URL_NOT_VALID
+                      - VECTOR_INVALID
                       - VECTOR_OPERATION_LIMIT
+                      - VECTOR_REQUIRED
                       - WEBHOOK_DISABLED
                       - WEBHOOK_NOT_FOUND
                       - WORKSPACE_EXISTS
@@ -10991,6 +11143,13 @@ components:
         asUser:
           $ref: "#/components/schemas/EndUser"
           description: Counts only documents that this user may see, as in SearchRequest.
+        vector:
+          description: The embedding of the query, as in SearchRequest.
+          type: array
+          items:
+            type: number
+            format: float
+          maxItems: 4096
     ListFacetsResponse:
       type: object
       properties:
@@ -11584,6 +11743,36 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/MetadataValue"
+    MetadataUpdate:
+      description: A change of one document's metadata. Other keys are unchanged.
+      type: object
+      required:
+        - documentId
+      properties:
+        documentId:
+          description: Id of the document. It may occur only once in a call.
+          type: string
+          pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          minLength: 1
+          maxLength: 128
+        setMetadata:
+          description: The values to set.
+          type: object
+          propertyNames:
+            pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+            minLength: 1
+            maxLength: 64
+          additionalProperties:
+            $ref: "#/components/schemas/MetadataValue"
+          maxProperties: 64
+        removeMetadata:
+          description: The keys to remove, unless they are also in setMetadata.
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 64
+          maxItems: 64
     MetadataValue:
       description: |-
         A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
@@ -12185,6 +12374,98 @@ components:
       properties:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
+    Record:
+      description: A small document with its content, such as a ticket, a product or a row of a table.
+      type: object
+      required:
+        - documentId
+      properties:
+        documentId:
+          description: Id of the document. It may occur only once in a call.
+          type: string
+          pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          minLength: 1
+          maxLength: 128
+        displayName:
+          description: The record's title. If empty, an existing document keeps its name.
+          type: string
+          maxLength: 1024
+        text:
+          description: |-
+            The content. Required unless chunks is set.
+
+            At most 4 MiB in UTF-8.
+          type: string
+        mediaType:
+          description: "IANA media type of text. Default: text/plain."
+          type: string
+          maxLength: 255
+        metadata:
+          description: String metadata. This field and typedMetadata replace all metadata of an existing document.
+          type: object
+          propertyNames:
+            pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+            minLength: 1
+            maxLength: 64
+          additionalProperties:
+            type: string
+            maxLength: 1024
+          maxProperties: 64
+        typedMetadata:
+          type: object
+          propertyNames:
+            pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+            minLength: 1
+            maxLength: 64
+          additionalProperties:
+            $ref: "#/components/schemas/MetadataValue"
+          maxProperties: 64
+        documentTime:
+          description: The record's own date, as in DocumentSpec.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        access:
+          $ref: "#/components/schemas/AccessRule"
+          description: Restricts who sees the document. If unset, an existing document keeps its rule.
+        vector:
+          description: The embedding of text, as in SourceChunk. The text is then one chunk of at most 16 KiB.
+          type: array
+          items:
+            type: number
+            format: float
+          maxItems: 4096
+        chunks:
+          $ref: "#/components/schemas/ChunkList"
+          description: Chunks that you made yourself, instead of text.
+    RecordOutcome:
+      description: |-
+        What a bulk call did with one record.
+
+        - `RECORD_OUTCOME_UPDATED`: The content, name, date, metadata or access rule changed.
+        - `RECORD_OUTCOME_FAILED`: The record was rejected, and its document is as it was.
+      type: string
+      enum:
+        - RECORD_OUTCOME_UNSPECIFIED
+        - RECORD_OUTCOME_CREATED
+        - RECORD_OUTCOME_UPDATED
+        - RECORD_OUTCOME_UNCHANGED
+        - RECORD_OUTCOME_FAILED
+    RecordResult:
+      description: The result for one record of a bulk call.
+      type: object
+      properties:
+        outcome:
+          $ref: "#/components/schemas/RecordOutcome"
+        reason:
+          description: "With FAILED: the error reason, such as REQUEST_INVALID or DOCUMENT_LIMIT, and its message."
+          type: string
+        message:
+          type: string
+        previousBatch:
+          description: The batch that the document was in, if the call moved it to another.
+          type: string
     Recount:
       description: A usage counter compared with its recounted value.
       type: object
@@ -13114,6 +13395,15 @@ components:
             At most 8 KiB in UTF-8.
           type: string
           minLength: 1
+        vector:
+          description: |-
+            The embedding of the query, if the knowledge base has an external model. Semantic and hybrid
+            search require it, unless the server's embedding service runs that model.
+          type: array
+          items:
+            type: number
+            format: float
+          maxItems: 4096
         retrieval:
           $ref: "#/components/schemas/RetrievalConfig"
           description: Overrides the retrieval settings for this call.
@@ -13581,6 +13871,15 @@ components:
           format: int32
           minimum: 0
           maximum: 5000
+        vector:
+          description: |-
+            The chunk's embedding, if the knowledge base has an external model; see EmbeddingConfig.model.
+            Set it on all chunks of a document or on none.
+          type: array
+          items:
+            type: number
+            format: float
+          maxItems: 4096
     SourceLocation:
       description: |-
         Where a source file is stored.

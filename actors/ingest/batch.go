@@ -139,7 +139,7 @@ func (item *batchItem) chunk(ctx context.Context, source []byte, held *slot) boo
 	if len(source) == 0 || bytes.IndexByte(source, 0) >= 0 || bytes.Contains(source, []byte("%PDF-")) {
 		return false
 	}
-	parsed, chunks, err := item.split(ctx, ParseRequest{Body: bytes.NewReader(source), Size: int64(len(source)), Yield: held.yield})
+	parsed, chunks, err := item.split(ctx, ParseRequest{Body: bytes.NewReader(source), Size: int64(len(source)), Yield: held.yield}, vectorSource{data: source})
 	if err != nil || parsed.IsArchive() {
 		return false
 	}
@@ -170,7 +170,7 @@ func tryEmbedding(ctx context.Context, lead *Job, items []*batchItem) bool {
 	for _, item := range items {
 		chunks += len(item.rows)
 	}
-	if chunks > lead.Pipeline.ChunksPerBatch(lead.Model.Name()) {
+	if chunks > lead.Pipeline.ChunksPerBatch(lead.Model.Name()) && !lead.Model.NeedsVectors() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*embedTarget)
@@ -189,6 +189,9 @@ func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) 
 	}
 	began, model, all := time.Now(), lead.Model.Name(), make([]pipeline.Embedding, len(rows))
 	defer func() { lead.Pipeline.recordEmbedding(model, len(rows), time.Since(began), err) }()
+	if err := storeItemVectors(ctx, lead, items); err != nil {
+		return err
+	}
 	if _, err := lead.embedRows(ctx, rows, all, func(i int) string { return titles[i] }); err != nil {
 		return err
 	}

@@ -142,6 +142,9 @@ func (b *Build) putGenerationPoints(ctx context.Context, live kb.Live, embedding
 
 // embedAll embeds all chunks. Between batches it yields to newly added documents.
 func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {
+	if err := b.loadVectors(ctx, vectorSource{blob: b.Doc.Live.Blob}, b.Doc.Live.MediaType, len(rows)); err != nil {
+		return nil, err
+	}
 	embeddings := make([]pipeline.Embedding, len(rows))
 	b.prepaid = b.ReplacesInterim
 	for from := 0; from < len(rows); from += EmbedBatch {

@@ -37,6 +37,9 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []journal.Chunk, content k
 		j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
 		return nil
 	}
+	if err := j.loadVectors(ctx, vectorSource{blob: j.Doc.Source.Blob}, content.MediaType, len(rows)); err != nil {
+		return err
+	}
 	embeddings := make([]pipeline.Embedding, len(rows))
 	for from := 0; from < len(rows); from += EmbedBatch {
 		if j.progressed && !j.Permit.Retain(j.Doc.StageAfterChunking()) {
@@ -140,6 +143,9 @@ func (j *Job) buildSegment(content kb.Content, rows []journal.Chunk, e []pipelin
 // embedBatch fills out with the embeddings of one batch. It reuses stored vectors, and embeds and stores
 // the rest. It returns the inputs that it had to embed.
 func (j *Job) embedBatch(ctx context.Context, rows []journal.Chunk, out []pipeline.Embedding, title string) (in []embed.Input, err error) {
+	if err := j.storeVectors(ctx, j.ownVectors(rows)); err != nil {
+		return nil, err
+	}
 	return j.embedRows(ctx, rows, out, func(int) string { return title })
 }
 

@@ -45,6 +45,7 @@ type Job struct {
 	Batchable   bool     // the document is part of a backlog, so its writes may be batched
 
 	members    map[string]bool // paths of the files of an archive
+	supplied   [][]float32     // the vectors that came with the chunks; nil: none
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase

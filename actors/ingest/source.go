@@ -139,11 +139,11 @@ func (j *Job) parseAndChunk(ctx context.Context, source kb.Source, yield func(fu
 		return nil, nil, err
 	}
 	defer func() { _ = body.Close() }()
-	return j.split(ctx, ParseRequest{Body: body, Size: info.Size, Yield: yield})
+	return j.split(ctx, ParseRequest{Body: body, Size: info.Size, Yield: yield}, vectorSource{blob: source.Blob})
 }
 
 // split parses and chunks the body of a request.
-func (j *Job) split(ctx context.Context, r ParseRequest) (*pipeline.Parsed, []pipeline.Chunk, error) {
+func (j *Job) split(ctx context.Context, r ParseRequest, vectors vectorSource) (*pipeline.Parsed, []pipeline.Chunk, error) {
 	start := time.Now()
 	r.Tenant, r.Name, r.MediaType = j.Scope.Tenant, j.Doc.Name, j.Doc.MediaType
 	parsed, err := j.Pipeline.Parser.Parse(ctx, r)
@@ -155,6 +155,7 @@ func (j *Job) split(ctx context.Context, r ParseRequest) (*pipeline.Parsed, []pi
 	if err == nil {
 		markdown.SetLayouts(parsed.Blocks, chunks)
 		j.Pipeline.ObserveStep(ctx, StepParse, start)
+		err = j.attachVectors(ctx, vectors, parsed, chunks)
 	}
 	return parsed, chunks, err
 }

@@ -130,7 +130,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 			continue
 		}
 		out.ChangedCount++
-		events, bytes = append(events, more...), bytes+metadataBytes(d.Metadata)+metadataBytes(edit.Set)
+		events, bytes = append(events, more...), bytes+kb.MetadataBytes(d.Metadata)+kb.MetadataBytes(edit.Set)
 	}
 	setRequester(events, m.GetHeader().GetPrincipal())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
@@ -155,11 +155,4 @@ func actionEvents(k *kb.KB, d *kb.Document, action granaryv1.DocumentAction, edi
 		return k.EditMetadata(d.ID, edit)
 	}
 	return nil, nil
-}
-
-func metadataBytes(metadata map[string]string) (n int) {
-	for key, text := range metadata {
-		n += len(key) + len(text)
-	}
-	return n
 }

@@ -104,7 +104,7 @@ func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, erro
 		g.ensureWork().lastImport = g.cfg.Now()
 	}
 	spec, src := r.GetSpec(), r.GetSource()
-	if err := g.checkFileExists(src); err != nil {
+	if err := cmp.Or(g.checkFileExists(src), checkSourceVectors(&g.base, r)); err != nil {
 		return decision{}, err
 	}
 	q, err := g.addRequest(spec, src)

@@ -63,6 +63,8 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_FindSource]():        {kindRead, countsAsUse, fromState((*kbGrain).findSource)},
 	key[nodev1.KnowledgeBaseCall_AddDocument]():       {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocument)},
 	key[nodev1.KnowledgeBaseCall_AddDocuments]():      {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocuments)},
+	key[nodev1.KnowledgeBaseCall_UpsertDocuments]():   {kindWrite, countsAsUse, decided(decideUpsert)},
+	key[nodev1.KnowledgeBaseCall_BatchUpdate]():       {kindWrite, countsAsUse, decided(decideBatchUpdate)},
 	key[nodev1.KnowledgeBaseCall_UpdateDocument]():    {kindWrite, countsAsUse, decided((*kbGrain).decideUpdateDocument)},
 	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): {kindWrite, countsAsUse, decided((*kbGrain).decideReprocessDocument)},
 	key[nodev1.KnowledgeBaseCall_CancelDocument]():    {kindWrite, noUse, decided((*kbGrain).decideCancelDocument)},

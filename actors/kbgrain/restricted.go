@@ -38,6 +38,8 @@ var forRestricted = map[reflect.Type]restriction{
 	key[nodev1.KnowledgeBaseCall_CheckVisible]():      filtersItself,
 	key[nodev1.KnowledgeBaseCall_AddDocument]():       filtersItself,
 	key[nodev1.KnowledgeBaseCall_AddDocuments]():      filtersItself,
+	key[nodev1.KnowledgeBaseCall_UpsertDocuments]():   filtersItself,
+	key[nodev1.KnowledgeBaseCall_BatchUpdate]():       filtersItself,
 	key[nodev1.KnowledgeBaseCall_UpdateDocument]():    filtersItself,
 	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): filtersItself,
 	key[nodev1.KnowledgeBaseCall_CancelDocument]():    filtersItself,

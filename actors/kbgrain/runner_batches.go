@@ -54,7 +54,7 @@ func (run *batchRun) drop() {
 // accepts reports whether a document may join a batch. One that was running during a crash may not, so that the next
 // crash is attributed to few documents.
 func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
-	return d.PendingStage() == n && d.Source.Blob != "" && !d.Refetch && d.Source.Size <= smallSource && d.Chunking == nil && d.Trace == nil &&
+	return d.PendingStage() == n && d.Source.Blob != "" && !d.Refetch && isSmall(d) && d.Chunking == nil && d.Trace == nil &&
 		!d.Running && d.Crashes == 0 && d.Error == nil && !b.rejected[d.ID] && b.runner.children[d.ID] == nil
 }
 
@@ -203,4 +203,9 @@ func (b *batcher) appendOutcome(events []kb.Event, d *kb.Document, job *ingest.J
 		r.index.AddSegment(d.Attempt, "", s)
 	}
 	return append(events, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
+}
+
+// isSmall allows for the vectors in a list of chunks, which take far more bytes than its text.
+func isSmall(d *kb.Document) bool {
+	return d.Source.Size <= smallSource || d.MediaType == kb.ChunkListType && d.Source.Size <= 4*smallSource
 }

@@ -211,6 +211,15 @@ func (s *tenantSettings) resolver() func(call settings.Config) settings.Effectiv
 
 // checkConfig validates a configuration, by itself and combined with the other layers.
 func (s *tenantSettings) checkConfig(own, call settings.Config) error {
+	if m := own.Embedding.Model; m != nil && settings.IsExternalModel(*m) && *m != s.kb.Model() {
+		switch {
+		case s.cfg.Format() < kb.FormatFourth:
+			return kb.UpgradeUnfinished()
+		case s.kb.Documents.Len() > 0:
+			return kb.ConfigError([]settings.Violation{{Field: "config.embedding.model",
+				Description: "the documents have no vectors of this external model; create a new knowledge base with it"}})
+		}
+	}
 	if err := kb.ConfigError(own.Violations(s.cfg.Models.Offers)); err != nil {
 		return err
 	}

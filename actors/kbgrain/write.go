@@ -187,10 +187,13 @@ func (g *kbGrain) recordWith(events []kb.Event, with func(*grain.Write), done fu
 // requestHash identifies a request for idempotency. It leaves out the blob name, which differs between retries
 // of an upload, while the content hash does not.
 func requestHash(m *nodev1.KnowledgeBaseCall) string {
+	if u := m.GetUpsertDocuments(); u != nil {
+		return u.GetRequestHash()
+	}
 	m = proto.CloneOf(m)
 	m.Header = nil
 	if s := m.GetAddDocument().GetSource(); s != nil {
-		s.Blob = ""
+		s.Blob, s.VectorDimensions = "", nil
 	}
 	if r := m.GetRecordTestRun(); r != nil {
 		r.Run = nil // a retry may get different results

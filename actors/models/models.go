@@ -41,6 +41,8 @@ type Model struct {
 	// Interim is a faster model that embeds new documents first, so that they are ready sooner. This model
 	// replaces its vectors in the background. nil: documents are embedded once.
 	Interim *Model
+	// External is set if callers supply the vectors.
+	External *External
 }
 
 // Ingest returns the model that embeds new documents.
@@ -60,7 +62,12 @@ func (m *Model) IsInterim(d *kb.Document) bool {
 }
 
 // Name returns the name under which the model's vectors are stored.
-func (m *Model) Name() string { return m.Embedder.Model() }
+func (m *Model) Name() string {
+	if m.External != nil {
+		return m.External.id
+	}
+	return m.Embedder.Model()
+}
 
 // Set is the embedding models that a node offers.
 type Set struct {
@@ -85,7 +92,7 @@ func (s *Set) Of(k *kb.KB) *Model {
 // Named returns the model with this name, or the default if there is none. A local model that this node
 // lacks is represented by one that is always unavailable.
 func (s *Set) Named(name string) *Model {
-	if m := s.Local.named(name); m != nil {
+	if m := cmp.Or(s.external(name), s.Local.named(name)); m != nil {
 		return m
 	}
 	if s.Legacy != nil && name == s.Legacy.Name() {
@@ -96,7 +103,8 @@ func (s *Set) Named(name string) *Model {
 
 // Offers reports whether knowledge bases may be configured with a model.
 func (s *Set) Offers(name string) bool {
-	return name == s.Default.Name() && (s.Legacy == nil || s.Upgraded()) || s.Legacy != nil && name == s.Legacy.Name() || s.Local.offers(name)
+	return name == s.Default.Name() && (s.Legacy == nil || s.Upgraded()) || s.Legacy != nil && name == s.Legacy.Name() || s.Local.offers(name) ||
+		settings.IsExternalModel(name)
 }
 
 // Keeps reports whether a knowledge base may go on using a model. Unlike [Set.Offers], this includes a local

@@ -102,7 +102,7 @@ func (f *forwarder) embedWith(ctx context.Context, tenant, name string, in embed
 // checks permissions and rate limits first.
 func runsInProcess(m *models.Model) bool {
 	_, remote := m.Embedder.(*embed.Remote)
-	return !remote
+	return !remote && m.External == nil
 }
 
 // Models returns the models that the receiving node should embed the next query with. Call it after

@@ -21,6 +21,9 @@ func (q *Query) embedQuery(ctx context.Context) (vectors []pipeline.QueryVector,
 	if q.local = (search.LocalModel{}); !q.embeds() {
 		return nil, nil
 	}
+	if vectors, err = q.ownVector(); vectors != nil || err != nil {
+		return vectors, err
+	}
 	vectors, err = q.embedTimed(ctx, q.model)
 	if local, ok := q.model.Embedder.(*embed.Local); ok && err == nil {
 		q.local.Scale, err = local.Scale()

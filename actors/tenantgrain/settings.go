@@ -49,6 +49,9 @@ func (g *tenantGrain) updateConfig(c grain.Call, h *nodev1.Header, op *nodev1.Te
 
 // checkConfig validates default settings, alone and merged with the built-in ones.
 func (b *base) checkConfig(config settings.Config) error {
+	if m := config.Embedding.Model; m != nil && settings.IsExternalModel(*m) { // an export must name it
+		return kb.ConfigError([]settings.Violation{{Field: "config.embedding.model", Description: "an external model cannot be a default; set it on a knowledge base"}})
+	}
 	if err := kb.ConfigError(config.Violations(b.cfg.Models.Offers)); err != nil {
 		return err
 	}

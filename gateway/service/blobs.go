@@ -52,6 +52,7 @@ func (b *Backend) DeleteBlobs(ctx context.Context, ids ...string) {
 // [journal.BlobStore] satisfies it.
 type Blobs interface {
 	CreateBlob(ctx context.Context, tenant string) (journal.BlobWriter, error)
+	PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]journal.BlobInfo, error)
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, journal.BlobInfo, error)
 	DeleteBlob(ctx context.Context, tenant, id string) error
 	// ClaimedBlobs lists, of an identity with a tenant only, what nobody has claimed.

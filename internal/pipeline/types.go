@@ -55,6 +55,8 @@ type Parsed struct {
 	// ChunkHeadings is nil unless the caller has supplied the chunks. Each block is then one chunk,
 	// and has its heading path here.
 	ChunkHeadings [][]string `json:"-"`
+	// HasVectors reports that such chunks came with vectors, which the parser does not read.
+	HasVectors bool `json:",omitempty"`
 }
 
 // Chunk is one piece of a parsed document, ready to be embedded and indexed. Text ends with
@@ -71,6 +73,8 @@ type Chunk struct {
 	Language string   // ISO 639-1 code of this chunk, "" when unknown
 	Kind     BlockKind
 	Layout   string // where its blocks begin, for package markdown; "" when unknown
+
+	Vector []float32 // supplied with the chunk, or nil
 }
 
 // Space names a vector space. Vectors of different spaces are never compared.

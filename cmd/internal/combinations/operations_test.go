@@ -22,6 +22,8 @@ type operation struct {
 var operations = []operation{
 	{"add", 5, func(w *world) bool { return len(w.ofKind(plain)) < len(plainIDs) }, (*world).add},
 	{"replace", 5, has(plain), (*world).replace},
+	{"records: upsert", 3, nil, (*world).upsertRecords},
+	{"records: set metadata", 1, has(plain), (*world).updateRecords},
 	{"failed edition", 2, has(plain), (*world).addFailingEdition},
 	{"pending edition", 2, has(plain), (*world).addPendingEdition},
 	{"set rule", 3, canRestrict(plain), func(w *world) { w.changeRule(plain) }},

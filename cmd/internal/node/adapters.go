@@ -45,7 +45,7 @@ func repeatable(m proto.Message) bool {
 		case *nodev1.KnowledgeBaseCall_Create, *nodev1.KnowledgeBaseCall_Update, *nodev1.KnowledgeBaseCall_Delete,
 			*nodev1.KnowledgeBaseCall_AddDocument, *nodev1.KnowledgeBaseCall_BeginImport, *nodev1.KnowledgeBaseCall_DeleteDocument,
 			*nodev1.KnowledgeBaseCall_CancelDocument, *nodev1.KnowledgeBaseCall_ReprocessDocument, *nodev1.KnowledgeBaseCall_UpdateDocument,
-			*nodev1.KnowledgeBaseCall_BatchChange, *nodev1.KnowledgeBaseCall_Restore,
+			*nodev1.KnowledgeBaseCall_BatchChange, *nodev1.KnowledgeBaseCall_Restore, *nodev1.KnowledgeBaseCall_UpsertDocuments, *nodev1.KnowledgeBaseCall_BatchUpdate,
 			*nodev1.KnowledgeBaseCall_BatchDelete, *nodev1.KnowledgeBaseCall_AddDocuments, *nodev1.KnowledgeBaseCall_CreateSite, *nodev1.KnowledgeBaseCall_UpdateSite,
 			*nodev1.KnowledgeBaseCall_DeleteSite, *nodev1.KnowledgeBaseCall_RunSite, *nodev1.KnowledgeBaseCall_MoveDocument, *nodev1.KnowledgeBaseCall_GiveFeedback,
 			*nodev1.KnowledgeBaseCall_CreateConnector, *nodev1.KnowledgeBaseCall_UpdateConnector, *nodev1.KnowledgeBaseCall_DeleteConnector,

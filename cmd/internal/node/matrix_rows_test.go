@@ -83,6 +83,12 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"DownloadDocument":   one(func(m *matrix) proto.Message { return &granaryv1.DownloadDocumentRequest{Name: m.docName()} }),
 	"ListDocumentEvents": one(func(m *matrix) proto.Message { return &granaryv1.ListDocumentEventsRequest{Name: m.docName()} }),
 
+	"BatchUpsertDocuments": one(func(m *matrix) proto.Message {
+		return &granaryv1.BatchUpsertDocumentsRequest{Parent: m.name(), Records: []*granaryv1.Record{{DocumentId: "record", Text: "A record."}}}
+	}),
+	"BatchUpdateDocuments": one(func(m *matrix) proto.Message {
+		return &granaryv1.BatchUpdateDocumentsRequest{Parent: m.name(), Updates: []*granaryv1.MetadataUpdate{{DocumentId: "doc1", RemoveMetadata: []string{"name"}}}}
+	}),
 	"BatchCreateDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchCreateDocumentsRequest{Parent: m.name(), Documents: []*granaryv1.FileDocument{{File: m.file}}}
 	}),

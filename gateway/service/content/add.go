@@ -22,7 +22,7 @@ import (
 // CreateDocument implements the service.
 func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentRequest) (*v1.CreateDocumentResponse, error) {
 	if req.GetChunks() != nil {
-		req.Spec.MediaType = chunkListType
+		req.Spec.MediaType = kb.ChunkListType
 	}
 	add, err := s.newAddition(ctx, "spec.knowledge_base", req.GetSpec())
 	if err != nil {
@@ -48,9 +48,11 @@ func (s documents) CreateDocument(ctx context.Context, req *v1.CreateDocumentReq
 	case *v1.CreateDocumentRequest_Data:
 		body = bytes.NewReader(source.Data)
 	case *v1.CreateDocumentRequest_Chunks:
-		if body, err = chunkListSource(source.Chunks); err != nil {
+		var content []byte
+		if content, add.dimensions, err = chunkListSource(source.Chunks); err != nil {
 			return nil, err
 		}
+		body = bytes.NewReader(content)
 	case *v1.CreateDocumentRequest_UploadToken:
 		var parts *partsReader
 		if upload, parts, err = s.openUpload(ctx, source.UploadToken); err != nil {
@@ -91,6 +93,7 @@ type addition struct {
 	key          string
 	keyed        bool
 	validateOnly bool
+	dimensions   *int32 // see [nodev1.SourceRef.VectorDimensions]
 }
 
 // newAddition checks what can be checked before a byte is stored.
@@ -143,6 +146,7 @@ func (s documents) send(ctx context.Context, a addition, source *nodev1.SourceRe
 	// After a long upload the question itself is an ordinary one.
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
+	source.VectorDimensions = a.dimensions
 	reply, err := s.AskKnowledgeBase(ctx, a.owner, &nodev1.KnowledgeBaseCall{
 		Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
 			Spec: a.spec, Source: source, ValidateOnly: a.validateOnly,

@@ -3,30 +3,50 @@ package content
 import (
 	"bytes"
 	"encoding/json"
-	"io"
+	"fmt"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// chunkListType is the media type of a document whose source is a ChunkList in JSON.
-const chunkListType = "application/vnd.granary.chunks+json"
-
-// chunkListSource returns the bytes that are stored for a list of chunks.
-func chunkListSource(list *v1.ChunkList) (io.Reader, error) {
+// chunkListSource returns the bytes that are stored for a list of chunks, and the dimensions of its vectors.
+func chunkListSource(list *v1.ChunkList) (content []byte, dimensions *int32, err error) {
+	if err := checkChunkVectors(list.GetChunks()); err != nil {
+		return nil, nil, err
+	}
 	data, err := protojson.Marshal(list)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var out bytes.Buffer // protojson varies its white space between builds, which would defeat duplicate detection
-	return &out, json.Compact(&out, data)
+	err = json.Compact(&out, data)
+	return out.Bytes(), new(int32(len(list.GetChunks()[0].GetVector()))), err
+}
+
+// checkChunkVectors requires valid vectors of one length on all chunks, or none.
+func checkChunkVectors(chunks []*v1.SourceChunk) error {
+	for i, c := range chunks {
+		field := fmt.Sprintf("chunks[%d].vector", i)
+		switch n, first := len(c.GetVector()), len(chunks[0].GetVector()); {
+		case n != first && min(n, first) == 0:
+			return rpc.Invalid(kb.ReasonVectorRequired, field, "Only one of chunks[0] and chunks[%d] has a vector. Set one on every chunk.", i)
+		case n != first:
+			return rpc.Invalid(kb.ReasonVectorInvalid, field, "%s has %d dimensions, but that of the first chunk has %d.", field, n, first)
+		case n > 0:
+			if err := kb.CheckVector(field, c.GetVector()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // checkChunkListType refuses a list of chunks while a node of the previous release may parse it as plain JSON.
 func (s documents) checkChunkListType(spec *v1.DocumentSpec) error {
-	if spec.GetMediaType() == chunkListType && !s.Upgraded() {
+	if spec.GetMediaType() == kb.ChunkListType && !s.Upgraded() {
 		return kb.UpgradeUnfinished()
 	}
 	return nil

@@ -59,7 +59,7 @@ func hasConfidentHit(r *v1.SearchResponse) bool { return len(r.GetHits()) > 0 &&
 func (s answers) search(ctx context.Context, req *v1.AskRequest, query string, derived bool) (*v1.SearchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases(), Query: query, Trial: derived,
+	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases(), Query: query, Trial: derived, Vector: req.GetVector(),
 		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
 }
 

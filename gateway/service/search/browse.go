@@ -34,7 +34,7 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 	if req.Query = strings.TrimSpace(req.GetQuery()); req.GetQuery() != "" {
 		// The application runs the same search for its hits, so this one is left out of analytics.
 		found, err := s.Search(ctx, &v1.SearchRequest{KnowledgeBase: id, Query: req.GetQuery(), Filter: req.GetFilter(), AsUser: req.GetAsUser(),
-			Trial: true, Retrieval: &v1.RetrievalConfig{TopN: new(int32(facetHits))}})
+			Vector: req.GetVector(), Trial: true, Retrieval: &v1.RetrievalConfig{TopN: new(int32(facetHits))}})
 		if err != nil {
 			return nil, err
 		}

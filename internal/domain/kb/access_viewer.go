@@ -106,6 +106,16 @@ func (ac *Access) CountHiddenPending(p Policy, r *Reader) (n [PendingVectors + 1
 	return n
 }
 
+// CountVisiblePending counts the pending documents that the current reader may see.
+func (ac *Access) CountVisiblePending() int {
+	n := ac.docs.Pending()
+	if ac.viewer != nil {
+		hidden := ac.CountHiddenPending(ac.Policy(), ac.viewer.reader)
+		n -= hidden[PendingKeywordIndex] + hidden[PendingReplacement] + hidden[PendingVectors]
+	}
+	return n
+}
+
 // identityTakenError refuses an id or origin that belongs to a hidden document, without describing that document.
 func identityTakenError() error {
 	return AllDocumentsError("the id or origin is not available to you")

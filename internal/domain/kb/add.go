@@ -44,8 +44,9 @@ type AddRequest struct {
 	// Access is the document's access rule. nil keeps the rule of an existing document.
 	Access *AccessRule
 
-	replaceMetadata bool // even if Metadata is empty
-	replaceAccess   bool // even if Access is nil
+	replaceMetadata bool   // even if Metadata is empty
+	replaceAccess   bool   // even if Access is nil
+	decided         growth // of earlier requests that are not applied yet
 }
 
 // Addition is the outcome of adding a document.

@@ -153,12 +153,12 @@ func (k *KB) Delete(etag string) ([]Event, error) {
 // checkLimits enforces the document and storage limits. A new version of old (nil for a new
 // document) does not count as another document, and the bytes that it replaces are credited.
 func (k *KB) checkLimits(r AddRequest, old *Document) error {
-	if old == nil && int64(k.Documents.Len()) >= r.Limits.DocumentsPerKB {
+	if n := k.Documents.Len() + r.decided.documents; old == nil && int64(n) >= r.Limits.DocumentsPerKB {
 		return Errorf(CodeResourceExhausted, ReasonDocumentLimit,
-			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit", k.id, k.Documents.Len()).
+			"knowledge base %q has reached its limit of %d documents; delete documents or ask an operator to raise the limit", k.id, n).
 			With("limit", fmt.Sprint(r.Limits.DocumentsPerKB))
 	}
-	return k.checkStorage(old, r.Source.Stored(), r.Limits, r.Granted)
+	return k.checkStorage(old, r.decided.bytes+r.Source.Stored(), r.Limits, r.Granted)
 }
 
 // CheckStorage checks that size bytes fit as the source of document id. It fails with

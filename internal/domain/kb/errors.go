@@ -47,6 +47,8 @@ const (
 	ReasonConcurrencyLimit      = "CONCURRENCY_LIMIT"
 	ReasonCallLimit             = "API_CALL_LIMIT"
 	ReasonVectorLimit           = "VECTOR_OPERATION_LIMIT"
+	ReasonVectorInvalid         = "VECTOR_INVALID"
+	ReasonVectorRequired        = "VECTOR_REQUIRED"
 	ReasonConfigInvalid         = "CONFIG_INVALID"
 	ReasonFieldMaskInvalid      = "FIELD_MASK_INVALID"
 	ReasonEtagMismatch          = "ETAG_MISMATCH"

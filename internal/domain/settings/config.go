@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // SearchMode selects keyword, semantic or hybrid search. Values match granary.v1.SearchMode.
@@ -228,6 +229,8 @@ func (c Config) Violations(known func(model string) bool) []Violation {
 		switch {
 		case !modelPattern.MatchString(*m):
 			v = append(v, Violation{"config.embedding.model", "not a valid model id"})
+		case strings.HasPrefix(*m, externalPrefix) && !IsExternalModel(*m):
+			v = append(v, Violation{"config.embedding.model", fmt.Sprintf("an external model has the form external:NAME/DIMENSIONS, with 1 to %d dimensions", maxExternalDimensions)})
 		case known != nil && !known(*m):
 			v = append(v, Violation{"config.embedding.model", fmt.Sprintf("model %q is not available on this server", *m)})
 		}

@@ -2,6 +2,7 @@ package chunk
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"slices"
 	"strings"
@@ -34,12 +35,16 @@ func contextLines(c pipeline.Chunk, docTitle string) (lines []string) {
 	return lines
 }
 
-// Hash identifies what is embedded: the SHA-256, in hex, of the chunk's language
-// and its [EmbedText]. Equal hashes may share one embedding of one model.
+// Hash identifies what is embedded: the SHA-256, in hex, of the chunk's language,
+// its [EmbedText] and any supplied vector. Equal hashes may share one embedding of one model.
 func Hash(c pipeline.Chunk, docTitle string) string {
 	h := sha256.New()
 	h.Write([]byte(c.Language))
 	h.Write([]byte{0})
 	h.Write([]byte(EmbedText(c, docTitle)))
+	if c.Vector != nil {
+		h.Write([]byte{0xff}) // occurs in no text
+		_ = binary.Write(h, binary.LittleEndian, c.Vector)
+	}
 	return hex.EncodeToString(h.Sum(nil))
 }

@@ -343,8 +343,8 @@ func (r *Remote) withPrefix(texts []string, as role) []string {
 	return out
 }
 
-// normalize scales v to unit length and reports whether that was possible.
-func normalize(v []float32) bool {
+// Normalize scales v to unit length and reports whether that was possible.
+func Normalize(v []float32) bool {
 	sum := 0.0
 	for _, x := range v {
 		sum += float64(x) * float64(x)

@@ -225,7 +225,7 @@ func (c *RemoteConfig) vectors(data []byte, n int, f requestVariant) ([][]float3
 		return nil, fmt.Errorf("%d vectors for %d texts", len(out), n)
 	}
 	for _, v := range out {
-		if len(v) != len(out[0]) || !normalize(v) {
+		if len(v) != len(out[0]) || !Normalize(v) {
 			return nil, errors.New("a vector is zero, is not finite, or has inconsistent dimensions")
 		}
 	}

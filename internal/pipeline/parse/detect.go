@@ -16,6 +16,9 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
+// fixedText is the media type of a source that is plain text, whatever its name and content suggest.
+const fixedText = "text/plain; format=fixed"
+
 // detect tells what the source is. The content decides between the binary
 // formats and against a declared type that it contradicts; among the text
 // formats, which look alike, a specific declared type wins over the extension.
@@ -29,6 +32,8 @@ func detect(j *core.Job) (core.Kind, error) {
 	j.Head = head
 
 	switch {
+	case j.In.MediaType == fixedText && j.Depth == 0:
+		return core.KindText, nil
 	case j.ReadsArchives() && pipeline.ArchiveType(head) != "" && pipeline.ArchiveType(head) != pipeline.TypeZIP:
 		return core.KindArchive, nil
 	case pipeline.ArchiveType(head) == "" && isPDF(j): // an archive may begin with an uncompressed PDF

@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type suppliedChunk struct {
 	Text     string   `json:"text"`
 	Headings []string `json:"headings"`
 	Page     int      `json:"page"`
+
+	Vector json.RawMessage `json:"vector"`
 }
 
 // ParseChunks reads a list of chunks that the caller has made. Each chunk becomes one block.
@@ -61,6 +64,7 @@ func ParseChunks(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	}
 	out := b.DoneText(core.TypeChunks, t, list.Title)
 	out.Pages, out.ChunkHeadings = pages, headings
+	out.HasVectors = bytes.ContainsAny(list.Chunks[0].Vector, "0123456789")
 	return out, nil
 }
 

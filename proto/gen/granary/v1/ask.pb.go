@@ -84,6 +84,8 @@ type AskRequest struct {
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	// The question to answer.
 	Question string `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
+	// The embedding of the question, as in SearchRequest.
+	Vector []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
 	// Overrides the retrieval settings, as in SearchRequest.
 	Retrieval *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
 	// A filter expression, as in SearchRequest.
@@ -155,6 +157,13 @@ func (x *AskRequest) GetQuestion() string {
 		return x.Question
 	}
 	return ""
+}
+
+func (x *AskRequest) GetVector() []float32 {
+	if x != nil {
+		return x.Vector
+	}
+	return nil
 }
 
 func (x *AskRequest) GetRetrieval() *RetrievalConfig {
@@ -658,12 +667,13 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xc2\x05\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xe6\x05\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
 	"\bquestion\x18\x02 \x01(\tB\n" +
-	"\xbaH\ar\x05\x10\x01(\x80@R\bquestion\x129\n" +
+	"\xbaH\ar\x05\x10\x01(\x80@R\bquestion\x12\"\n" +
+	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
 	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12*\n" +
 	"\fmin_revision\x18\x05 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\vminRevision\x125\n" +

@@ -310,7 +310,9 @@ type ListFacetsRequest struct {
 	// Returns only values that start with this text, ignoring case.
 	ValuePrefix string `protobuf:"bytes,6,opt,name=value_prefix,json=valuePrefix,proto3" json:"value_prefix,omitempty"`
 	// Counts only documents that this user may see, as in SearchRequest.
-	AsUser        *EndUser `protobuf:"bytes,7,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	AsUser *EndUser `protobuf:"bytes,7,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	// The embedding of the query, as in SearchRequest.
+	Vector        []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +392,13 @@ func (x *ListFacetsRequest) GetValuePrefix() string {
 func (x *ListFacetsRequest) GetAsUser() *EndUser {
 	if x != nil {
 		return x.AsUser
+	}
+	return nil
+}
+
+func (x *ListFacetsRequest) GetVector() []float32 {
+	if x != nil {
+		return x.Vector
 	}
 	return nil
 }
@@ -642,7 +651,7 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.granary.v1.SuggestionKindR\x04kind\x12\x1a\n" +
 	"\bdocument\x18\x03 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x04 \x01(\tR\vdisplayName\x12\x14\n" +
-	"\x05chunk\x18\x05 \x01(\x05R\x05chunk\"\xe9\x02\n" +
+	"\x05chunk\x18\x05 \x01(\x05R\x05chunk\"\x8d\x03\n" +
 	"\x11ListFacetsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12'\n" +
 	"\x06fields\x18\x02 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10@\"\x05r\x03\x18\xa0\x01R\x06fields\x12 \n" +
@@ -652,7 +661,8 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\tmaxValues\x12\x1e\n" +
 	"\x05query\x18\x05 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05query\x12+\n" +
 	"\fvalue_prefix\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\vvaluePrefix\x12,\n" +
-	"\aas_user\x18\a \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xbd\x01\n" +
+	"\aas_user\x18\a \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12\"\n" +
+	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\"\xbd\x01\n" +
 	"\x12ListFacetsResponse\x12)\n" +
 	"\x06facets\x18\x01 \x03(\v2\x11.granary.v1.FacetR\x06facets\x12%\n" +
 	"\x0edocument_count\x18\x02 \x01(\x05R\rdocumentCount\x12\x1a\n" +

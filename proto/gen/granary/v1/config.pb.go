@@ -340,7 +340,8 @@ func (x *ChunkingConfig) GetOverlapTokens() int32 {
 type EmbeddingConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the embedding model. The server's configuration defines the available models. Default:
-	// the server's model for new knowledge bases.
+	// the server's model for new knowledge bases. To bring your own vectors, declare an external
+	// model as external:{name}/{dimensions}, such as external:text-embedding-3-small/1536.
 	Model         *string `protobuf:"bytes,1,opt,name=model,proto3,oneof" json:"model,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

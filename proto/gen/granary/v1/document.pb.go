@@ -164,6 +164,64 @@ func (OnDuplicate) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_document_proto_rawDescGZIP(), []int{1}
 }
 
+// What a bulk call did with one record.
+type RecordOutcome int32
+
+const (
+	RecordOutcome_RECORD_OUTCOME_UNSPECIFIED RecordOutcome = 0
+	RecordOutcome_RECORD_OUTCOME_CREATED     RecordOutcome = 1
+	// The content, name, date, metadata or access rule changed.
+	RecordOutcome_RECORD_OUTCOME_UPDATED   RecordOutcome = 2
+	RecordOutcome_RECORD_OUTCOME_UNCHANGED RecordOutcome = 3
+	// The record was rejected, and its document is as it was.
+	RecordOutcome_RECORD_OUTCOME_FAILED RecordOutcome = 4
+)
+
+// Enum value maps for RecordOutcome.
+var (
+	RecordOutcome_name = map[int32]string{
+		0: "RECORD_OUTCOME_UNSPECIFIED",
+		1: "RECORD_OUTCOME_CREATED",
+		2: "RECORD_OUTCOME_UPDATED",
+		3: "RECORD_OUTCOME_UNCHANGED",
+		4: "RECORD_OUTCOME_FAILED",
+	}
+	RecordOutcome_value = map[string]int32{
+		"RECORD_OUTCOME_UNSPECIFIED": 0,
+		"RECORD_OUTCOME_CREATED":     1,
+		"RECORD_OUTCOME_UPDATED":     2,
+		"RECORD_OUTCOME_UNCHANGED":   3,
+		"RECORD_OUTCOME_FAILED":      4,
+	}
+)
+
+func (x RecordOutcome) Enum() *RecordOutcome {
+	p := new(RecordOutcome)
+	*p = x
+	return p
+}
+
+func (x RecordOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RecordOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_document_proto_enumTypes[2].Descriptor()
+}
+
+func (RecordOutcome) Type() protoreflect.EnumType {
+	return &file_granary_v1_document_proto_enumTypes[2]
+}
+
+func (x RecordOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RecordOutcome.Descriptor instead.
+func (RecordOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
+}
+
 // The action that BatchChangeDocuments applies.
 type DocumentAction int32
 
@@ -211,11 +269,11 @@ func (x DocumentAction) String() string {
 }
 
 func (DocumentAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_granary_v1_document_proto_enumTypes[2].Descriptor()
+	return file_granary_v1_document_proto_enumTypes[3].Descriptor()
 }
 
 func (DocumentAction) Type() protoreflect.EnumType {
-	return &file_granary_v1_document_proto_enumTypes[2]
+	return &file_granary_v1_document_proto_enumTypes[3]
 }
 
 func (x DocumentAction) Number() protoreflect.EnumNumber {
@@ -224,7 +282,7 @@ func (x DocumentAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentAction.Descriptor instead.
 func (DocumentAction) EnumDescriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
 }
 
 // The format of a document's extracted text.
@@ -265,11 +323,11 @@ func (x TextFormat) String() string {
 }
 
 func (TextFormat) Descriptor() protoreflect.EnumDescriptor {
-	return file_granary_v1_document_proto_enumTypes[3].Descriptor()
+	return file_granary_v1_document_proto_enumTypes[4].Descriptor()
 }
 
 func (TextFormat) Type() protoreflect.EnumType {
-	return &file_granary_v1_document_proto_enumTypes[3]
+	return &file_granary_v1_document_proto_enumTypes[4]
 }
 
 func (x TextFormat) Number() protoreflect.EnumNumber {
@@ -278,7 +336,7 @@ func (x TextFormat) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TextFormat.Descriptor instead.
 func (TextFormat) EnumDescriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{4}
 }
 
 // A typed metadata value. Filters compare numbers numerically, and timestamps chronologically
@@ -1369,7 +1427,10 @@ type SourceChunk struct {
 	// The headings above the chunk, outermost first.
 	Headings []string `protobuf:"bytes,2,rep,name=headings,proto3" json:"headings,omitempty"`
 	// The page that the chunk is on, from 1. 0: none.
-	Page          int32 `protobuf:"varint,3,opt,name=page,proto3" json:"page,omitempty"`
+	Page int32 `protobuf:"varint,3,opt,name=page,proto3" json:"page,omitempty"`
+	// The chunk's embedding, if the knowledge base has an external model; see EmbeddingConfig.model.
+	// Set it on all chunks of a document or on none.
+	Vector        []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1423,6 +1484,13 @@ func (x *SourceChunk) GetPage() int32 {
 		return x.Page
 	}
 	return 0
+}
+
+func (x *SourceChunk) GetVector() []float32 {
+	if x != nil {
+		return x.Vector
+	}
+	return nil
 }
 
 type CreateDocumentResponse struct {
@@ -1684,6 +1752,502 @@ func (x *BatchCreateDocumentsResponse) GetStateCounts() map[string]int64 {
 	return nil
 }
 
+// A small document with its content, such as a ticket, a product or a row of a table.
+type Record struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the document. It may occur only once in a call.
+	DocumentId string `protobuf:"bytes,1,opt,name=document_id,json=documentId,proto3" json:"document_id,omitempty"`
+	// The record's title. If empty, an existing document keeps its name.
+	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	// The content. Required unless chunks is set.
+	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// IANA media type of text. Default: text/plain.
+	MediaType string `protobuf:"bytes,4,opt,name=media_type,json=mediaType,proto3" json:"media_type,omitempty"`
+	// String metadata. This field and typed_metadata replace all metadata of an existing document.
+	Metadata      map[string]string         `protobuf:"bytes,5,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	TypedMetadata map[string]*MetadataValue `protobuf:"bytes,6,rep,name=typed_metadata,json=typedMetadata,proto3" json:"typed_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The record's own date, as in DocumentSpec.
+	DocumentTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	// Restricts who sees the document. If unset, an existing document keeps its rule.
+	Access *AccessRule `protobuf:"bytes,8,opt,name=access,proto3" json:"access,omitempty"`
+	// The embedding of text, as in SourceChunk. The text is then one chunk of at most 16 KiB.
+	Vector []float32 `protobuf:"fixed32,9,rep,packed,name=vector,proto3" json:"vector,omitempty"`
+	// Chunks that you made yourself, instead of text.
+	Chunks        *ChunkList `protobuf:"bytes,10,opt,name=chunks,proto3" json:"chunks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Record) Reset() {
+	*x = Record{}
+	mi := &file_granary_v1_document_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Record) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Record) ProtoMessage() {}
+
+func (x *Record) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Record.ProtoReflect.Descriptor instead.
+func (*Record) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Record) GetDocumentId() string {
+	if x != nil {
+		return x.DocumentId
+	}
+	return ""
+}
+
+func (x *Record) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *Record) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Record) GetMediaType() string {
+	if x != nil {
+		return x.MediaType
+	}
+	return ""
+}
+
+func (x *Record) GetMetadata() map[string]string {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *Record) GetTypedMetadata() map[string]*MetadataValue {
+	if x != nil {
+		return x.TypedMetadata
+	}
+	return nil
+}
+
+func (x *Record) GetDocumentTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DocumentTime
+	}
+	return nil
+}
+
+func (x *Record) GetAccess() *AccessRule {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *Record) GetVector() []float32 {
+	if x != nil {
+		return x.Vector
+	}
+	return nil
+}
+
+func (x *Record) GetChunks() *ChunkList {
+	if x != nil {
+		return x.Chunks
+	}
+	return nil
+}
+
+// The result for one record of a bulk call.
+type RecordResult struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Outcome RecordOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=granary.v1.RecordOutcome" json:"outcome,omitempty"`
+	// With FAILED: the error reason, such as REQUEST_INVALID or DOCUMENT_LIMIT, and its message.
+	Reason  string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The batch that the document was in, if the call moved it to another.
+	PreviousBatch string `protobuf:"bytes,4,opt,name=previous_batch,json=previousBatch,proto3" json:"previous_batch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordResult) Reset() {
+	*x = RecordResult{}
+	mi := &file_granary_v1_document_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordResult) ProtoMessage() {}
+
+func (x *RecordResult) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordResult.ProtoReflect.Descriptor instead.
+func (*RecordResult) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RecordResult) GetOutcome() RecordOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return RecordOutcome_RECORD_OUTCOME_UNSPECIFIED
+}
+
+func (x *RecordResult) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RecordResult) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *RecordResult) GetPreviousBatch() string {
+	if x != nil {
+		return x.PreviousBatch
+	}
+	return ""
+}
+
+type BatchUpsertDocumentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	// The records. An invalid one fails in its result.
+	Records []*Record `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// A batch id of your choice, such as the name of the table. ListDocuments finds the records by it.
+	Batch         string `protobuf:"bytes,4,opt,name=batch,proto3" json:"batch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchUpsertDocumentsRequest) Reset() {
+	*x = BatchUpsertDocumentsRequest{}
+	mi := &file_granary_v1_document_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchUpsertDocumentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchUpsertDocumentsRequest) ProtoMessage() {}
+
+func (x *BatchUpsertDocumentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchUpsertDocumentsRequest.ProtoReflect.Descriptor instead.
+func (*BatchUpsertDocumentsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *BatchUpsertDocumentsRequest) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *BatchUpsertDocumentsRequest) GetRecords() []*Record {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *BatchUpsertDocumentsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *BatchUpsertDocumentsRequest) GetBatch() string {
+	if x != nil {
+		return x.Batch
+	}
+	return ""
+}
+
+type BatchUpsertDocumentsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each record, in the same order.
+	Results []*RecordResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	// Number of documents in the knowledge base that are queued or being processed. Slow down while
+	// it keeps growing.
+	PendingCount  int64 `protobuf:"varint,2,opt,name=pending_count,json=pendingCount,proto3" json:"pending_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchUpsertDocumentsResponse) Reset() {
+	*x = BatchUpsertDocumentsResponse{}
+	mi := &file_granary_v1_document_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchUpsertDocumentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchUpsertDocumentsResponse) ProtoMessage() {}
+
+func (x *BatchUpsertDocumentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchUpsertDocumentsResponse.ProtoReflect.Descriptor instead.
+func (*BatchUpsertDocumentsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *BatchUpsertDocumentsResponse) GetResults() []*RecordResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *BatchUpsertDocumentsResponse) GetPendingCount() int64 {
+	if x != nil {
+		return x.PendingCount
+	}
+	return 0
+}
+
+// A change of one document's metadata. Other keys are unchanged.
+type MetadataUpdate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the document. It may occur only once in a call.
+	DocumentId string `protobuf:"bytes,1,opt,name=document_id,json=documentId,proto3" json:"document_id,omitempty"`
+	// The values to set.
+	SetMetadata map[string]*MetadataValue `protobuf:"bytes,2,rep,name=set_metadata,json=setMetadata,proto3" json:"set_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The keys to remove, unless they are also in set_metadata.
+	RemoveMetadata []string `protobuf:"bytes,3,rep,name=remove_metadata,json=removeMetadata,proto3" json:"remove_metadata,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *MetadataUpdate) Reset() {
+	*x = MetadataUpdate{}
+	mi := &file_granary_v1_document_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataUpdate) ProtoMessage() {}
+
+func (x *MetadataUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataUpdate.ProtoReflect.Descriptor instead.
+func (*MetadataUpdate) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *MetadataUpdate) GetDocumentId() string {
+	if x != nil {
+		return x.DocumentId
+	}
+	return ""
+}
+
+func (x *MetadataUpdate) GetSetMetadata() map[string]*MetadataValue {
+	if x != nil {
+		return x.SetMetadata
+	}
+	return nil
+}
+
+func (x *MetadataUpdate) GetRemoveMetadata() []string {
+	if x != nil {
+		return x.RemoveMetadata
+	}
+	return nil
+}
+
+type BatchUpdateDocumentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	// The changes. An invalid one fails in its result.
+	Updates []*MetadataUpdate `protobuf:"bytes,2,rep,name=updates,proto3" json:"updates,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchUpdateDocumentsRequest) Reset() {
+	*x = BatchUpdateDocumentsRequest{}
+	mi := &file_granary_v1_document_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchUpdateDocumentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchUpdateDocumentsRequest) ProtoMessage() {}
+
+func (x *BatchUpdateDocumentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchUpdateDocumentsRequest.ProtoReflect.Descriptor instead.
+func (*BatchUpdateDocumentsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *BatchUpdateDocumentsRequest) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *BatchUpdateDocumentsRequest) GetUpdates() []*MetadataUpdate {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+func (x *BatchUpdateDocumentsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type BatchUpdateDocumentsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each update, in the same order.
+	Results       []*RecordResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchUpdateDocumentsResponse) Reset() {
+	*x = BatchUpdateDocumentsResponse{}
+	mi := &file_granary_v1_document_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchUpdateDocumentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchUpdateDocumentsResponse) ProtoMessage() {}
+
+func (x *BatchUpdateDocumentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchUpdateDocumentsResponse.ProtoReflect.Descriptor instead.
+func (*BatchUpdateDocumentsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *BatchUpdateDocumentsResponse) GetResults() []*RecordResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 type BatchCancelDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
@@ -1697,7 +2261,7 @@ type BatchCancelDocumentsRequest struct {
 
 func (x *BatchCancelDocumentsRequest) Reset() {
 	*x = BatchCancelDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[12]
+	mi := &file_granary_v1_document_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +2273,7 @@ func (x *BatchCancelDocumentsRequest) String() string {
 func (*BatchCancelDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[12]
+	mi := &file_granary_v1_document_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +2286,7 @@ func (x *BatchCancelDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BatchCancelDocumentsRequest) GetParent() string {
@@ -1756,7 +2320,7 @@ type BatchCancelDocumentsResponse struct {
 
 func (x *BatchCancelDocumentsResponse) Reset() {
 	*x = BatchCancelDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[13]
+	mi := &file_granary_v1_document_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +2332,7 @@ func (x *BatchCancelDocumentsResponse) String() string {
 func (*BatchCancelDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[13]
+	mi := &file_granary_v1_document_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +2345,7 @@ func (x *BatchCancelDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCancelDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCancelDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BatchCancelDocumentsResponse) GetStateCounts() map[string]int64 {
@@ -1804,7 +2368,7 @@ type UploadDocumentRequest struct {
 
 func (x *UploadDocumentRequest) Reset() {
 	*x = UploadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[14]
+	mi := &file_granary_v1_document_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1816,7 +2380,7 @@ func (x *UploadDocumentRequest) String() string {
 func (*UploadDocumentRequest) ProtoMessage() {}
 
 func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[14]
+	mi := &file_granary_v1_document_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1829,7 +2393,7 @@ func (x *UploadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UploadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UploadDocumentRequest) GetPart() isUploadDocumentRequest_Part {
@@ -1887,7 +2451,7 @@ type UploadDocumentResponse struct {
 
 func (x *UploadDocumentResponse) Reset() {
 	*x = UploadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[15]
+	mi := &file_granary_v1_document_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +2463,7 @@ func (x *UploadDocumentResponse) String() string {
 func (*UploadDocumentResponse) ProtoMessage() {}
 
 func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[15]
+	mi := &file_granary_v1_document_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2476,7 @@ func (x *UploadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UploadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UploadDocumentResponse) GetDocument() *Document {
@@ -1948,7 +2512,7 @@ type AppendUploadRequest struct {
 
 func (x *AppendUploadRequest) Reset() {
 	*x = AppendUploadRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[16]
+	mi := &file_granary_v1_document_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2524,7 @@ func (x *AppendUploadRequest) String() string {
 func (*AppendUploadRequest) ProtoMessage() {}
 
 func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[16]
+	mi := &file_granary_v1_document_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2537,7 @@ func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadRequest.ProtoReflect.Descriptor instead.
 func (*AppendUploadRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AppendUploadRequest) GetUploadToken() string {
@@ -2001,7 +2565,7 @@ type AppendUploadResponse struct {
 
 func (x *AppendUploadResponse) Reset() {
 	*x = AppendUploadResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[17]
+	mi := &file_granary_v1_document_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2577,7 @@ func (x *AppendUploadResponse) String() string {
 func (*AppendUploadResponse) ProtoMessage() {}
 
 func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[17]
+	mi := &file_granary_v1_document_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2590,7 @@ func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadResponse.ProtoReflect.Descriptor instead.
 func (*AppendUploadResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AppendUploadResponse) GetUploadToken() string {
@@ -2053,7 +2617,7 @@ type GetDocumentRequest struct {
 
 func (x *GetDocumentRequest) Reset() {
 	*x = GetDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[18]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2629,7 @@ func (x *GetDocumentRequest) String() string {
 func (*GetDocumentRequest) ProtoMessage() {}
 
 func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[18]
+	mi := &file_granary_v1_document_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2642,7 @@ func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetDocumentRequest) GetName() string {
@@ -2097,7 +2661,7 @@ type GetDocumentResponse struct {
 
 func (x *GetDocumentResponse) Reset() {
 	*x = GetDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[19]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2673,7 @@ func (x *GetDocumentResponse) String() string {
 func (*GetDocumentResponse) ProtoMessage() {}
 
 func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[19]
+	mi := &file_granary_v1_document_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2686,7 @@ func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetDocumentResponse) GetDocument() *Document {
@@ -2177,7 +2741,7 @@ type ListDocumentsRequest struct {
 
 func (x *ListDocumentsRequest) Reset() {
 	*x = ListDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[20]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2753,7 @@ func (x *ListDocumentsRequest) String() string {
 func (*ListDocumentsRequest) ProtoMessage() {}
 
 func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[20]
+	mi := &file_granary_v1_document_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2766,7 @@ func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*ListDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListDocumentsRequest) GetParent() string {
@@ -2333,7 +2897,7 @@ type ListDocumentsResponse struct {
 
 func (x *ListDocumentsResponse) Reset() {
 	*x = ListDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2909,7 @@ func (x *ListDocumentsResponse) String() string {
 func (*ListDocumentsResponse) ProtoMessage() {}
 
 func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[21]
+	mi := &file_granary_v1_document_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2922,7 @@ func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*ListDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListDocumentsResponse) GetDocuments() []*Document {
@@ -2408,7 +2972,7 @@ type UpdateDocumentRequest struct {
 
 func (x *UpdateDocumentRequest) Reset() {
 	*x = UpdateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2984,7 @@ func (x *UpdateDocumentRequest) String() string {
 func (*UpdateDocumentRequest) ProtoMessage() {}
 
 func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[22]
+	mi := &file_granary_v1_document_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2997,7 @@ func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UpdateDocumentRequest) GetDocument() *Document {
@@ -2473,7 +3037,7 @@ type UpdateDocumentResponse struct {
 
 func (x *UpdateDocumentResponse) Reset() {
 	*x = UpdateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +3049,7 @@ func (x *UpdateDocumentResponse) String() string {
 func (*UpdateDocumentResponse) ProtoMessage() {}
 
 func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[23]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +3062,7 @@ func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateDocumentResponse) GetDocument() *Document {
@@ -2519,7 +3083,7 @@ type DeleteDocumentRequest struct {
 
 func (x *DeleteDocumentRequest) Reset() {
 	*x = DeleteDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +3095,7 @@ func (x *DeleteDocumentRequest) String() string {
 func (*DeleteDocumentRequest) ProtoMessage() {}
 
 func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +3108,7 @@ func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteDocumentRequest) GetName() string {
@@ -2575,7 +3139,7 @@ type BatchDeleteDocumentsRequest struct {
 
 func (x *BatchDeleteDocumentsRequest) Reset() {
 	*x = BatchDeleteDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +3151,7 @@ func (x *BatchDeleteDocumentsRequest) String() string {
 func (*BatchDeleteDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +3164,7 @@ func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BatchDeleteDocumentsRequest) GetParent() string {
@@ -2634,7 +3198,7 @@ type BatchDeleteDocumentsResponse struct {
 
 func (x *BatchDeleteDocumentsResponse) Reset() {
 	*x = BatchDeleteDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +3210,7 @@ func (x *BatchDeleteDocumentsResponse) String() string {
 func (*BatchDeleteDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +3223,7 @@ func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
@@ -2688,7 +3252,7 @@ type DocumentFilter struct {
 
 func (x *DocumentFilter) Reset() {
 	*x = DocumentFilter{}
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +3264,7 @@ func (x *DocumentFilter) String() string {
 func (*DocumentFilter) ProtoMessage() {}
 
 func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +3277,7 @@ func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
 func (*DocumentFilter) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DocumentFilter) GetStates() []DocumentState {
@@ -2776,7 +3340,7 @@ type BatchChangeDocumentsRequest struct {
 
 func (x *BatchChangeDocumentsRequest) Reset() {
 	*x = BatchChangeDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2788,7 +3352,7 @@ func (x *BatchChangeDocumentsRequest) String() string {
 func (*BatchChangeDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2801,7 +3365,7 @@ func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *BatchChangeDocumentsRequest) GetParent() string {
@@ -2873,7 +3437,7 @@ type BatchChangeDocumentsResponse struct {
 
 func (x *BatchChangeDocumentsResponse) Reset() {
 	*x = BatchChangeDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +3449,7 @@ func (x *BatchChangeDocumentsResponse) String() string {
 func (*BatchChangeDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +3462,7 @@ func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BatchChangeDocumentsResponse) GetChangedCount() int32 {
@@ -2933,7 +3497,7 @@ type CancelDocumentRequest struct {
 
 func (x *CancelDocumentRequest) Reset() {
 	*x = CancelDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3509,7 @@ func (x *CancelDocumentRequest) String() string {
 func (*CancelDocumentRequest) ProtoMessage() {}
 
 func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3522,7 @@ func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CancelDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CancelDocumentRequest) GetName() string {
@@ -2984,7 +3548,7 @@ type CancelDocumentResponse struct {
 
 func (x *CancelDocumentResponse) Reset() {
 	*x = CancelDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3560,7 @@ func (x *CancelDocumentResponse) String() string {
 func (*CancelDocumentResponse) ProtoMessage() {}
 
 func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3573,7 @@ func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CancelDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CancelDocumentResponse) GetDocument() *Document {
@@ -3032,7 +3596,7 @@ type ReprocessDocumentRequest struct {
 
 func (x *ReprocessDocumentRequest) Reset() {
 	*x = ReprocessDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3608,7 @@ func (x *ReprocessDocumentRequest) String() string {
 func (*ReprocessDocumentRequest) ProtoMessage() {}
 
 func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3621,7 @@ func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentRequest.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReprocessDocumentRequest) GetName() string {
@@ -3090,7 +3654,7 @@ type ReprocessDocumentResponse struct {
 
 func (x *ReprocessDocumentResponse) Reset() {
 	*x = ReprocessDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3102,7 +3666,7 @@ func (x *ReprocessDocumentResponse) String() string {
 func (*ReprocessDocumentResponse) ProtoMessage() {}
 
 func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3115,7 +3679,7 @@ func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentResponse.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReprocessDocumentResponse) GetDocument() *Document {
@@ -3147,7 +3711,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3723,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3736,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Chunk) GetOrdinal() int32 {
@@ -3253,7 +3817,7 @@ type ListChunksRequest struct {
 
 func (x *ListChunksRequest) Reset() {
 	*x = ListChunksRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3829,7 @@ func (x *ListChunksRequest) String() string {
 func (*ListChunksRequest) ProtoMessage() {}
 
 func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3842,7 @@ func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksRequest.ProtoReflect.Descriptor instead.
 func (*ListChunksRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListChunksRequest) GetParent() string {
@@ -3376,7 +3940,7 @@ type ListChunksResponse struct {
 
 func (x *ListChunksResponse) Reset() {
 	*x = ListChunksResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3388,7 +3952,7 @@ func (x *ListChunksResponse) String() string {
 func (*ListChunksResponse) ProtoMessage() {}
 
 func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3401,7 +3965,7 @@ func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksResponse.ProtoReflect.Descriptor instead.
 func (*ListChunksResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListChunksResponse) GetChunks() []*Chunk {
@@ -3450,7 +4014,7 @@ type GetDocumentTextRequest struct {
 
 func (x *GetDocumentTextRequest) Reset() {
 	*x = GetDocumentTextRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +4026,7 @@ func (x *GetDocumentTextRequest) String() string {
 func (*GetDocumentTextRequest) ProtoMessage() {}
 
 func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +4039,7 @@ func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetDocumentTextRequest) GetName() string {
@@ -3532,7 +4096,7 @@ type GetDocumentTextResponse struct {
 
 func (x *GetDocumentTextResponse) Reset() {
 	*x = GetDocumentTextResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +4108,7 @@ func (x *GetDocumentTextResponse) String() string {
 func (*GetDocumentTextResponse) ProtoMessage() {}
 
 func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +4121,7 @@ func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetDocumentTextResponse) GetText() string {
@@ -3614,7 +4178,7 @@ type DownloadDocumentRequest struct {
 
 func (x *DownloadDocumentRequest) Reset() {
 	*x = DownloadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +4190,7 @@ func (x *DownloadDocumentRequest) String() string {
 func (*DownloadDocumentRequest) ProtoMessage() {}
 
 func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +4203,7 @@ func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DownloadDocumentRequest) GetName() string {
@@ -3671,7 +4235,7 @@ type DownloadDocumentResponse struct {
 
 func (x *DownloadDocumentResponse) Reset() {
 	*x = DownloadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +4247,7 @@ func (x *DownloadDocumentResponse) String() string {
 func (*DownloadDocumentResponse) ProtoMessage() {}
 
 func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +4260,7 @@ func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DownloadDocumentResponse) GetData() []byte {
@@ -3848,13 +4412,14 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x06source\x12\x05\xbaH\x02\b\x01\"f\n" +
 	"\tChunkList\x129\n" +
 	"\x06chunks\x18\x01 \x03(\v2\x17.granary.v1.SourceChunkB\b\xbaH\x05\x92\x01\x02\b\x01R\x06chunks\x12\x1e\n" +
-	"\x05title\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\bR\x05title\"}\n" +
+	"\x05title\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\bR\x05title\"\xa1\x01\n" +
 	"\vSourceChunk\x12!\n" +
 	"\x04text\x18\x01 \x01(\tB\r\xbaH\n" +
 	"r\b(\x80\x80\x012\x02\\SR\x04text\x12+\n" +
 	"\bheadings\x18\x02 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10\x06\"\x05r\x03(\x80\x04R\bheadings\x12\x1e\n" +
 	"\x04page\x18\x03 \x01(\x05B\n" +
-	"\xbaH\a\x1a\x05\x18\x88'(\x00R\x04page\"\x82\x01\n" +
+	"\xbaH\a\x1a\x05\x18\x88'(\x00R\x04page\x12\"\n" +
+	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\"\x82\x01\n" +
 	"\x16CreateDocumentResponse\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
@@ -3881,7 +4446,60 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\fstate_counts\x18\x02 \x03(\v29.granary.v1.BatchCreateDocumentsResponse.StateCountsEntryR\vstateCounts\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe9\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x81\x06\n" +
+	"\x06Record\x12W\n" +
+	"\vdocument_id\x18\x01 \x01(\tB6\xbaH3r1\x10\x01\x18\x80\x012*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\n" +
+	"documentId\x12+\n" +
+	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x12\x1e\n" +
+	"\x04text\x18\x03 \x01(\tB\n" +
+	"\xbaH\ar\x05(\x80\x80\x80\x02R\x04text\x12'\n" +
+	"\n" +
+	"media_type\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\tmediaType\x12`\n" +
+	"\bmetadata\x18\x05 \x03(\v2 .granary.v1.Record.MetadataEntryB\"\xbaH\x1f\x9a\x01\x1c\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$*\x05r\x03\x18\x80\bR\bmetadata\x12i\n" +
+	"\x0etyped_metadata\x18\x06 \x03(\v2%.granary.v1.Record.TypedMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\rtypedMetadata\x12?\n" +
+	"\rdocument_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x12.\n" +
+	"\x06access\x18\b \x01(\v2\x16.granary.v1.AccessRuleR\x06access\x12!\n" +
+	"\x06vector\x18\t \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\x12-\n" +
+	"\x06chunks\x18\n" +
+	" \x01(\v2\x15.granary.v1.ChunkListR\x06chunks\x1a;\n" +
+	"\rMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
+	"\x12TypedMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\x9c\x01\n" +
+	"\fRecordResult\x123\n" +
+	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.RecordOutcomeR\aoutcome\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12%\n" +
+	"\x0eprevious_batch\x18\x04 \x01(\tR\rpreviousBatch\"\xaa\x02\n" +
+	"\x1bBatchUpsertDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12>\n" +
+	"\arecords\x18\x02 \x03(\v2\x12.granary.v1.RecordB\x10\xbaH\r\x92\x01\n" +
+	"\b\x01\x10\xe8\a\"\x03\xd8\x01\x03R\arecords\x12'\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12L\n" +
+	"\x05batch\x18\x04 \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\"w\n" +
+	"\x1cBatchUpsertDocumentsResponse\x122\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\x12#\n" +
+	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\"\xec\x02\n" +
+	"\x0eMetadataUpdate\x12W\n" +
+	"\vdocument_id\x18\x01 \x01(\tB6\xbaH3r1\x10\x01\x18\x80\x012*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\n" +
+	"documentId\x12k\n" +
+	"\fset_metadata\x18\x02 \x03(\v2+.granary.v1.MetadataUpdate.SetMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\vsetMetadata\x129\n" +
+	"\x0fremove_metadata\x18\x03 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10@\"\x06r\x04\x10\x01\x18@R\x0eremoveMetadata\x1aY\n" +
+	"\x10SetMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xe4\x01\n" +
+	"\x1bBatchUpdateDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12F\n" +
+	"\aupdates\x18\x02 \x03(\v2\x1a.granary.v1.MetadataUpdateB\x10\xbaH\r\x92\x01\n" +
+	"\b\x01\x10\xe8\a\"\x03\xd8\x01\x03R\aupdates\x12'\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"R\n" +
+	"\x1cBatchUpdateDocumentsResponse\x122\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\"\xe9\x01\n" +
 	"\x1bBatchCancelDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12K\n" +
 	"\x05batch\x18\x02 \x01(\tB5\xbaH2r0\x10\x01\x18@2*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x05batch\x12'\n" +
@@ -4070,7 +4688,13 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x18ON_DUPLICATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13ON_DUPLICATE_RETURN\x10\x01\x12\x1c\n" +
 	"\x18ON_DUPLICATE_NEW_VERSION\x10\x02\x12\x15\n" +
-	"\x11ON_DUPLICATE_FAIL\x10\x03*\xc6\x01\n" +
+	"\x11ON_DUPLICATE_FAIL\x10\x03*\xa0\x01\n" +
+	"\rRecordOutcome\x12\x1e\n" +
+	"\x1aRECORD_OUTCOME_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16RECORD_OUTCOME_CREATED\x10\x01\x12\x1a\n" +
+	"\x16RECORD_OUTCOME_UPDATED\x10\x02\x12\x1c\n" +
+	"\x18RECORD_OUTCOME_UNCHANGED\x10\x03\x12\x19\n" +
+	"\x15RECORD_OUTCOME_FAILED\x10\x04*\xc6\x01\n" +
 	"\x0eDocumentAction\x12\x1f\n" +
 	"\x1bDOCUMENT_ACTION_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15DOCUMENT_ACTION_RETRY\x10\x01\x12\x1d\n" +
@@ -4082,10 +4706,12 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"TextFormat\x12\x1b\n" +
 	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11TEXT_FORMAT_PLAIN\x10\x01\x12\x18\n" +
-	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xa7\r\n" +
+	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\x97\x0f\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
-	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
+	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
+	"\x14BatchUpsertDocuments\x12'.granary.v1.BatchUpsertDocumentsRequest\x1a(.granary.v1.BatchUpsertDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
+	"\x14BatchUpdateDocuments\x12'.granary.v1.BatchUpdateDocumentsRequest\x1a(.granary.v1.BatchUpdateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
 	"\x0eUploadDocument\x12!.granary.v1.UploadDocumentRequest\x1a\".granary.v1.UploadDocumentResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x01(\x01\x12^\n" +
 	"\fAppendUpload\x12\x1f.granary.v1.AppendUploadRequest\x1a .granary.v1.AppendUploadResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x03\x90\x02\x02\x12]\n" +
 	"\vGetDocument\x12\x1e.granary.v1.GetDocumentRequest\x1a\x1f.granary.v1.GetDocumentResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12a\n" +
@@ -4115,167 +4741,195 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 	return file_granary_v1_document_proto_rawDescData
 }
 
-var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                   // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
-	(DocumentAction)(0),                  // 2: granary.v1.DocumentAction
-	(TextFormat)(0),                      // 3: granary.v1.TextFormat
-	(*MetadataValue)(nil),                // 4: granary.v1.MetadataValue
-	(*MetadataList)(nil),                 // 5: granary.v1.MetadataList
-	(*DocumentError)(nil),                // 6: granary.v1.DocumentError
-	(*Document)(nil),                     // 7: granary.v1.Document
-	(*DocumentSpec)(nil),                 // 8: granary.v1.DocumentSpec
-	(*CreateDocumentRequest)(nil),        // 9: granary.v1.CreateDocumentRequest
-	(*ChunkList)(nil),                    // 10: granary.v1.ChunkList
-	(*SourceChunk)(nil),                  // 11: granary.v1.SourceChunk
-	(*CreateDocumentResponse)(nil),       // 12: granary.v1.CreateDocumentResponse
-	(*BatchCreateDocumentsRequest)(nil),  // 13: granary.v1.BatchCreateDocumentsRequest
-	(*FileDocument)(nil),                 // 14: granary.v1.FileDocument
-	(*BatchCreateDocumentsResponse)(nil), // 15: granary.v1.BatchCreateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),  // 16: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil), // 17: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),        // 18: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),       // 19: granary.v1.UploadDocumentResponse
-	(*AppendUploadRequest)(nil),          // 20: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),         // 21: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),           // 22: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),          // 23: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),         // 24: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),        // 25: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),        // 26: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),       // 27: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),        // 28: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),  // 29: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil), // 30: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),               // 31: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),  // 32: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil), // 33: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),        // 34: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),       // 35: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),     // 36: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),    // 37: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                        // 38: granary.v1.Chunk
-	(*ListChunksRequest)(nil),            // 39: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),           // 40: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),       // 41: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),      // 42: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),      // 43: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),     // 44: granary.v1.DownloadDocumentResponse
-	nil,                                  // 45: granary.v1.Document.MetadataEntry
-	nil,                                  // 46: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 47: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 48: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 49: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 50: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 51: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 52: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 53: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                  // 54: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),        // 55: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 56: granary.v1.ChunkingConfig
-	(*AccessRule)(nil),                   // 57: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),          // 58: google.protobuf.Duration
-	(ListOrder)(0),                       // 59: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),        // 60: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                // 61: google.protobuf.Empty
+	(RecordOutcome)(0),                   // 2: granary.v1.RecordOutcome
+	(DocumentAction)(0),                  // 3: granary.v1.DocumentAction
+	(TextFormat)(0),                      // 4: granary.v1.TextFormat
+	(*MetadataValue)(nil),                // 5: granary.v1.MetadataValue
+	(*MetadataList)(nil),                 // 6: granary.v1.MetadataList
+	(*DocumentError)(nil),                // 7: granary.v1.DocumentError
+	(*Document)(nil),                     // 8: granary.v1.Document
+	(*DocumentSpec)(nil),                 // 9: granary.v1.DocumentSpec
+	(*CreateDocumentRequest)(nil),        // 10: granary.v1.CreateDocumentRequest
+	(*ChunkList)(nil),                    // 11: granary.v1.ChunkList
+	(*SourceChunk)(nil),                  // 12: granary.v1.SourceChunk
+	(*CreateDocumentResponse)(nil),       // 13: granary.v1.CreateDocumentResponse
+	(*BatchCreateDocumentsRequest)(nil),  // 14: granary.v1.BatchCreateDocumentsRequest
+	(*FileDocument)(nil),                 // 15: granary.v1.FileDocument
+	(*BatchCreateDocumentsResponse)(nil), // 16: granary.v1.BatchCreateDocumentsResponse
+	(*Record)(nil),                       // 17: granary.v1.Record
+	(*RecordResult)(nil),                 // 18: granary.v1.RecordResult
+	(*BatchUpsertDocumentsRequest)(nil),  // 19: granary.v1.BatchUpsertDocumentsRequest
+	(*BatchUpsertDocumentsResponse)(nil), // 20: granary.v1.BatchUpsertDocumentsResponse
+	(*MetadataUpdate)(nil),               // 21: granary.v1.MetadataUpdate
+	(*BatchUpdateDocumentsRequest)(nil),  // 22: granary.v1.BatchUpdateDocumentsRequest
+	(*BatchUpdateDocumentsResponse)(nil), // 23: granary.v1.BatchUpdateDocumentsResponse
+	(*BatchCancelDocumentsRequest)(nil),  // 24: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil), // 25: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),        // 26: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),       // 27: granary.v1.UploadDocumentResponse
+	(*AppendUploadRequest)(nil),          // 28: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),         // 29: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),           // 30: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),          // 31: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),         // 32: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),        // 33: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),        // 34: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),       // 35: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),        // 36: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),  // 37: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil), // 38: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),               // 39: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),  // 40: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil), // 41: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),        // 42: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),       // 43: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),     // 44: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),    // 45: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                        // 46: granary.v1.Chunk
+	(*ListChunksRequest)(nil),            // 47: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),           // 48: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),       // 49: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),      // 50: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),      // 51: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),     // 52: granary.v1.DownloadDocumentResponse
+	nil,                                  // 53: granary.v1.Document.MetadataEntry
+	nil,                                  // 54: granary.v1.Document.TypedMetadataEntry
+	nil,                                  // 55: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                  // 56: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                  // 57: granary.v1.FileDocument.MetadataEntry
+	nil,                                  // 58: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                  // 59: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                  // 60: granary.v1.Record.MetadataEntry
+	nil,                                  // 61: granary.v1.Record.TypedMetadataEntry
+	nil,                                  // 62: granary.v1.MetadataUpdate.SetMetadataEntry
+	nil,                                  // 63: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                  // 64: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                  // 65: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),        // 66: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),               // 67: granary.v1.ChunkingConfig
+	(*AccessRule)(nil),                   // 68: granary.v1.AccessRule
+	(*durationpb.Duration)(nil),          // 69: google.protobuf.Duration
+	(ListOrder)(0),                       // 70: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),        // 71: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                // 72: google.protobuf.Empty
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	55, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	5,  // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
-	4,  // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
-	55, // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	66, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	6,  // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
+	5,  // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
+	66, // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
 	0,  // 4: granary.v1.Document.state:type_name -> granary.v1.DocumentState
-	6,  // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	45, // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	55, // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	55, // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	55, // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	55, // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	46, // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	56, // 12: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	57, // 13: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	55, // 14: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	47, // 15: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	7,  // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
+	53, // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	66, // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	66, // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	66, // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	66, // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	54, // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	67, // 12: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	68, // 13: granary.v1.Document.access:type_name -> granary.v1.AccessRule
+	66, // 14: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	55, // 15: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
 	1,  // 16: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	56, // 17: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	55, // 18: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	58, // 19: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	48, // 20: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	57, // 21: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	55, // 22: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	8,  // 23: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	10, // 24: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
-	11, // 25: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
-	7,  // 26: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	14, // 27: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	49, // 28: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	50, // 29: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	56, // 30: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	51, // 31: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	52, // 32: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	8,  // 33: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	7,  // 34: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	7,  // 35: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 36: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	59, // 37: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	7,  // 38: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	53, // 39: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	7,  // 40: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	60, // 41: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	7,  // 42: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 43: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	31, // 44: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	2,  // 45: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	54, // 46: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	7,  // 47: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	56, // 48: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	7,  // 49: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	38, // 50: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	3,  // 51: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	3,  // 52: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	4,  // 53: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	4,  // 54: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	4,  // 55: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	4,  // 56: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	9,  // 57: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	13, // 58: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	18, // 59: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	20, // 60: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	22, // 61: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	24, // 62: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	26, // 63: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	28, // 64: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	29, // 65: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	32, // 66: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	34, // 67: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	16, // 68: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	36, // 69: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	39, // 70: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	41, // 71: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	43, // 72: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	12, // 73: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	15, // 74: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	19, // 75: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	21, // 76: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	23, // 77: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	25, // 78: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	27, // 79: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	61, // 80: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	30, // 81: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	33, // 82: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	35, // 83: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	17, // 84: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	37, // 85: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	40, // 86: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	42, // 87: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	44, // 88: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	73, // [73:89] is the sub-list for method output_type
-	57, // [57:73] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	67, // 17: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	66, // 18: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	69, // 19: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	56, // 20: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	68, // 21: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	66, // 22: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	9,  // 23: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	11, // 24: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
+	12, // 25: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
+	8,  // 26: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	15, // 27: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	57, // 28: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	58, // 29: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	67, // 30: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	59, // 31: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	60, // 32: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
+	61, // 33: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
+	66, // 34: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
+	68, // 35: granary.v1.Record.access:type_name -> granary.v1.AccessRule
+	11, // 36: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
+	2,  // 37: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
+	17, // 38: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
+	18, // 39: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	62, // 40: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
+	21, // 41: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
+	18, // 42: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	63, // 43: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	9,  // 44: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	8,  // 45: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	8,  // 46: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 47: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	70, // 48: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	8,  // 49: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	64, // 50: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	8,  // 51: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	71, // 52: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	8,  // 53: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,  // 54: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	39, // 55: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	3,  // 56: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	65, // 57: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	8,  // 58: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	67, // 59: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	8,  // 60: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	46, // 61: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	4,  // 62: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	4,  // 63: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	5,  // 64: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 65: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 66: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 67: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 68: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 69: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	10, // 70: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	14, // 71: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	19, // 72: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	22, // 73: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	26, // 74: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	28, // 75: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	30, // 76: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	32, // 77: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	34, // 78: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	36, // 79: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	37, // 80: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	40, // 81: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	42, // 82: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	24, // 83: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	44, // 84: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	47, // 85: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	49, // 86: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	51, // 87: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	13, // 88: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16, // 89: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	20, // 90: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	23, // 91: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	27, // 92: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	29, // 93: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	31, // 94: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	33, // 95: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	35, // 96: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	72, // 97: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	38, // 98: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	41, // 99: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	43, // 100: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	25, // 101: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	45, // 102: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	48, // 103: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	50, // 104: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	52, // 105: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	88, // [88:106] is the sub-list for method output_type
+	70, // [70:88] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -4306,11 +4960,11 @@ func file_granary_v1_document_proto_init() {
 		(*CreateDocumentRequest_File)(nil),
 		(*CreateDocumentRequest_Chunks)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[14].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[21].OneofWrappers = []any{
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[35].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[42].OneofWrappers = []any{
 		(*ListChunksRequest_FromOrdinal)(nil),
 		(*ListChunksRequest_FromOffset)(nil),
 		(*ListChunksRequest_FromPage)(nil),
@@ -4320,8 +4974,8 @@ func file_granary_v1_document_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   51,
+			NumEnums:      5,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -440,6 +440,9 @@ type SearchRequest struct {
 	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	// The search query: a question or keywords.
 	Query string `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
+	// The embedding of the query, if the knowledge base has an external model. Semantic and hybrid
+	// search require it, unless the server's embedding service runs that model.
+	Vector []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
 	// Overrides the retrieval settings for this call.
 	Retrieval *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
 	// A filter expression, for example: metadata.team = "search" AND metadata."due date" < 2027-01-01
@@ -524,6 +527,13 @@ func (x *SearchRequest) GetQuery() string {
 		return x.Query
 	}
 	return ""
+}
+
+func (x *SearchRequest) GetVector() []float32 {
+	if x != nil {
+		return x.Vector
+	}
+	return nil
 }
 
 func (x *SearchRequest) GetRetrieval() *RetrievalConfig {
@@ -1765,11 +1775,12 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf6\x05\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x9a\x06\n" +
 	"\rSearchRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
-	"\xbaH\ar\x05\x10\x01(\x80@R\x05query\x129\n" +
+	"\xbaH\ar\x05\x10\x01(\x80@R\x05query\x12\"\n" +
+	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12 \n" +
 	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12*\n" +
 	"\fmin_revision\x18\x05 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\vminRevision\x12\x18\n" +

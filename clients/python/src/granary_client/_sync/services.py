@@ -170,6 +170,19 @@ class DocumentService:
         """
         return self._connection.call("granary.v1.DocumentService/BatchCreateDocuments", request, v1.BatchCreateDocumentsResponse, timeout)
 
+    def batch_upsert_documents(self, request: v1.BatchUpsertDocumentsRequest, *, timeout: float | None = None) -> v1.BatchUpsertDocumentsResponse:
+        """Creates or replaces up to 1,000 small documents by id, in one commit. Unchanged records are
+        skipped. Each record has its own result, and one that fails does not affect the others. Errors:
+        RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the records together.
+        """
+        return self._connection.call("granary.v1.DocumentService/BatchUpsertDocuments", request, v1.BatchUpsertDocumentsResponse, timeout)
+
+    def batch_update_documents(self, request: v1.BatchUpdateDocumentsRequest, *, timeout: float | None = None) -> v1.BatchUpdateDocumentsResponse:
+        """Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
+        result. The documents are not processed again.
+        """
+        return self._connection.call("granary.v1.DocumentService/BatchUpdateDocuments", request, v1.BatchUpdateDocumentsResponse, timeout)
+
     def upload_document(self, requests: Iterable[v1.UploadDocumentRequest], *, timeout: float | None = None) -> v1.UploadDocumentResponse:
         """Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
         in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.

@@ -7,7 +7,7 @@ from .browse import SuggestionKind, SuggestRequest, SuggestResponse, Suggestion,
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, ChunkingConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig
 from .order import ListOrder
-from .document import DocumentState, OnDuplicate, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
+from .document import DocumentState, OnDuplicate, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun, ConnectorItemFailure, ListConnectorTypesRequest, ListConnectorTypesResponse, CreateConnectorRequest, CreateConnectorResponse, GetConnectorRequest, GetConnectorResponse, ListConnectorsRequest, ListConnectorsResponse, UpdateConnectorRequest, UpdateConnectorResponse, DeleteConnectorRequest, RunConnectorRequest, RunConnectorResponse, ListConnectorRunsRequest, ListConnectorRunsResponse, CheckConnectorRequest, CheckConnectorResponse, PreviewConnectorRequest, PreviewConnectorResponse
 from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDraftResponse, GetDraftRequest, GetDraftResponse, ListDraftsRequest, ListDraftsResponse, AddDraftSourceRequest, AddDraftSourceResponse, RemoveDraftSourceRequest, PreviewDraftRequest, PreviewDraftResponse, EstimateDraftRequest, EstimateDraftResponse, CommitDraftRequest, CommitDraftResponse, CommittedSource, DeleteDraftRequest
 from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
@@ -95,6 +95,7 @@ __all__ = [
     "ListOrder",
     "DocumentState",
     "OnDuplicate",
+    "RecordOutcome",
     "DocumentAction",
     "TextFormat",
     "MetadataValue",
@@ -109,6 +110,13 @@ __all__ = [
     "BatchCreateDocumentsRequest",
     "FileDocument",
     "BatchCreateDocumentsResponse",
+    "Record",
+    "RecordResult",
+    "BatchUpsertDocumentsRequest",
+    "BatchUpsertDocumentsResponse",
+    "MetadataUpdate",
+    "BatchUpdateDocumentsRequest",
+    "BatchUpdateDocumentsResponse",
     "BatchCancelDocumentsRequest",
     "BatchCancelDocumentsResponse",
     "UploadDocumentRequest",

@@ -27,6 +27,8 @@ class AskRequest(Message):
     knowledge_base: str = ""
     # The question to answer.
     question: str = ""
+    # The embedding of the question, as in SearchRequest.
+    vector: list[float] = []
     # Overrides the retrieval settings, as in SearchRequest.
     retrieval: RetrievalConfig | None = None
     # A filter expression, as in SearchRequest.

@@ -74,6 +74,8 @@ class ListFacetsRequest(Message):
     value_prefix: str = ""
     # Counts only documents that this user may see, as in SearchRequest.
     as_user: EndUser | None = None
+    # The embedding of the query, as in SearchRequest.
+    vector: list[float] = []
 
 
 class ListFacetsResponse(Message):

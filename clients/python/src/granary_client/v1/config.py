@@ -72,7 +72,8 @@ class EmbeddingConfig(Message):
     """Embedding settings."""
 
     # Id of the embedding model. The server's configuration defines the available models. Default:
-    # the server's model for new knowledge bases.
+    # the server's model for new knowledge bases. To bring your own vectors, declare an external
+    # model as external:{name}/{dimensions}, such as external:text-embedding-3-small/1536.
     model: str | None = None
 
 

@@ -46,6 +46,18 @@ class OnDuplicate(Enum):
     FAIL = "ON_DUPLICATE_FAIL"
 
 
+class RecordOutcome(Enum):
+    """What a bulk call did with one record."""
+
+    UNSPECIFIED = "RECORD_OUTCOME_UNSPECIFIED"
+    CREATED = "RECORD_OUTCOME_CREATED"
+    # The content, name, date, metadata or access rule changed.
+    UPDATED = "RECORD_OUTCOME_UPDATED"
+    UNCHANGED = "RECORD_OUTCOME_UNCHANGED"
+    # The record was rejected, and its document is as it was.
+    FAILED = "RECORD_OUTCOME_FAILED"
+
+
 class DocumentAction(Enum):
     """The action that BatchChangeDocuments applies."""
 
@@ -273,6 +285,9 @@ class SourceChunk(Message):
     headings: list[str] = []
     # The page that the chunk is on, from 1. 0: none.
     page: int = 0
+    # The chunk's embedding, if the knowledge base has an external model; see EmbeddingConfig.model.
+    # Set it on all chunks of a document or on none.
+    vector: list[float] = []
 
 
 class CreateDocumentResponse(Message):
@@ -316,6 +331,93 @@ class BatchCreateDocumentsResponse(Message):
     batch: str = ""
     # Number of documents in the batch by state, for example {"QUEUED": 12}.
     state_counts: dict[str, int] = {}
+
+
+class Record(Message):
+    """A small document with its content, such as a ticket, a product or a row of a table."""
+
+    # Id of the document. It may occur only once in a call.
+    document_id: str = ""
+    # The record's title. If empty, an existing document keeps its name.
+    display_name: str = ""
+    # The content. Required unless chunks is set.
+    text: str = ""
+    # IANA media type of text. Default: text/plain.
+    media_type: str = ""
+    # String metadata. This field and typed_metadata replace all metadata of an existing document.
+    metadata: dict[str, str] = {}
+    typed_metadata: dict[str, MetadataValue] = {}
+    # The record's own date, as in DocumentSpec.
+    document_time: datetime.datetime | None = None
+    # Restricts who sees the document. If unset, an existing document keeps its rule.
+    access: AccessRule | None = None
+    # The embedding of text, as in SourceChunk. The text is then one chunk of at most 16 KiB.
+    vector: list[float] = []
+    # Chunks that you made yourself, instead of text.
+    chunks: ChunkList | None = None
+
+
+class RecordResult(Message):
+    """The result for one record of a bulk call."""
+
+    outcome: RecordOutcome = RecordOutcome.UNSPECIFIED
+    # With FAILED: the error reason, such as REQUEST_INVALID or DOCUMENT_LIMIT, and its message.
+    reason: str = ""
+    message: str = ""
+    # The batch that the document was in, if the call moved it to another.
+    previous_batch: str = ""
+
+
+class BatchUpsertDocumentsRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    parent: str = ""
+    # The records. An invalid one fails in its result.
+    records: list[Record] = []
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+    # A batch id of your choice, such as the name of the table. ListDocuments finds the records by it.
+    batch: str = ""
+
+
+class BatchUpsertDocumentsResponse(Message):
+    """The response of the method with this name."""
+
+    # One result for each record, in the same order.
+    results: list[RecordResult] = []
+    # Number of documents in the knowledge base that are queued or being processed. Slow down while
+    # it keeps growing.
+    pending_count: int = 0
+
+
+class MetadataUpdate(Message):
+    """A change of one document's metadata. Other keys are unchanged."""
+
+    # Id of the document. It may occur only once in a call.
+    document_id: str = ""
+    # The values to set.
+    set_metadata: dict[str, MetadataValue] = {}
+    # The keys to remove, unless they are also in set_metadata.
+    remove_metadata: list[str] = []
+
+
+class BatchUpdateDocumentsRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    parent: str = ""
+    # The changes. An invalid one fails in its result.
+    updates: list[MetadataUpdate] = []
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class BatchUpdateDocumentsResponse(Message):
+    """The response of the method with this name."""
+
+    # One result for each update, in the same order.
+    results: list[RecordResult] = []
 
 
 class BatchCancelDocumentsRequest(Message):

@@ -88,6 +88,9 @@ class SearchRequest(Message):
     knowledge_base: str = ""
     # The search query: a question or keywords.
     query: str = ""
+    # The embedding of the query, if the knowledge base has an external model. Semantic and hybrid
+    # search require it, unless the server's embedding service runs that model.
+    vector: list[float] = []
     # Overrides the retrieval settings for this call.
     retrieval: RetrievalConfig | None = None
     # A filter expression, for example: metadata.team = "search" AND metadata."due date" < 2027-01-01

@@ -850,9 +850,11 @@ type SourceRef struct {
 	Etag         string `protobuf:"bytes,6,opt,name=etag,proto3" json:"etag,omitempty"`
 	LastModified string `protobuf:"bytes,7,opt,name=last_modified,json=lastModified,proto3" json:"last_modified,omitempty"`
 	// Id of the tenant's file that the blob is of. The knowledge base finds the rest by it.
-	File          string `protobuf:"bytes,8,opt,name=file,proto3" json:"file,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	File string `protobuf:"bytes,8,opt,name=file,proto3" json:"file,omitempty"`
+	// Set for a list of chunks that the gateway has read: the length of their vectors, or 0.
+	VectorDimensions *int32 `protobuf:"varint,340,opt,name=vector_dimensions,json=vectorDimensions,proto3,oneof" json:"vector_dimensions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SourceRef) Reset() {
@@ -939,6 +941,13 @@ func (x *SourceRef) GetFile() string {
 		return x.File
 	}
 	return ""
+}
+
+func (x *SourceRef) GetVectorDimensions() int32 {
+	if x != nil && x.VectorDimensions != nil {
+		return *x.VectorDimensions
+	}
+	return 0
 }
 
 type AddDocument struct {
@@ -1080,6 +1089,130 @@ func (x *AddDocuments) GetBatch() string {
 	return ""
 }
 
+// Creates or replaces documents by id. The sources have no blobs at first; see RecordResults.
+type UpsertDocuments struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Documents []*AddDocument         `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	// Identifies the client's request, if that has an idempotency key.
+	RequestHash   string `protobuf:"bytes,2,opt,name=request_hash,json=requestHash,proto3" json:"request_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpsertDocuments) Reset() {
+	*x = UpsertDocuments{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpsertDocuments) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpsertDocuments) ProtoMessage() {}
+
+func (x *UpsertDocuments) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpsertDocuments.ProtoReflect.Descriptor instead.
+func (*UpsertDocuments) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *UpsertDocuments) GetDocuments() []*AddDocument {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *UpsertDocuments) GetRequestHash() string {
+	if x != nil {
+		return x.RequestHash
+	}
+	return ""
+}
+
+type RecordResults struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Results      []*v1.RecordResult     `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	PendingCount int64                  `protobuf:"varint,2,opt,name=pending_count,json=pendingCount,proto3" json:"pending_count,omitempty"`
+	// If set, nothing was changed: store the sources at these positions, and call again.
+	MissingSources []int32 `protobuf:"varint,3,rep,packed,name=missing_sources,json=missingSources,proto3" json:"missing_sources,omitempty"`
+	// Blobs of the call that no document uses.
+	UnusedBlobs   []string `protobuf:"bytes,4,rep,name=unused_blobs,json=unusedBlobs,proto3" json:"unused_blobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordResults) Reset() {
+	*x = RecordResults{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordResults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordResults) ProtoMessage() {}
+
+func (x *RecordResults) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordResults.ProtoReflect.Descriptor instead.
+func (*RecordResults) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RecordResults) GetResults() []*v1.RecordResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+func (x *RecordResults) GetPendingCount() int64 {
+	if x != nil {
+		return x.PendingCount
+	}
+	return 0
+}
+
+func (x *RecordResults) GetMissingSources() []int32 {
+	if x != nil {
+		return x.MissingSources
+	}
+	return nil
+}
+
+func (x *RecordResults) GetUnusedBlobs() []string {
+	if x != nil {
+		return x.UnusedBlobs
+	}
+	return nil
+}
+
 // Deletes the document that is made of a file of the tenant, which is being deleted.
 type DropFile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1094,7 +1227,7 @@ type DropFile struct {
 
 func (x *DropFile) Reset() {
 	*x = DropFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1239,7 @@ func (x *DropFile) String() string {
 func (*DropFile) ProtoMessage() {}
 
 func (x *DropFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[13]
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1252,7 @@ func (x *DropFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFile.ProtoReflect.Descriptor instead.
 func (*DropFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DropFile) GetFile() string {
@@ -1158,7 +1291,7 @@ type MoveDocument struct {
 
 func (x *MoveDocument) Reset() {
 	*x = MoveDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1303,7 @@ func (x *MoveDocument) String() string {
 func (*MoveDocument) ProtoMessage() {}
 
 func (x *MoveDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[14]
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1316,7 @@ func (x *MoveDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDocument.ProtoReflect.Descriptor instead.
 func (*MoveDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MoveDocument) GetDocumentId() string {
@@ -1237,7 +1370,7 @@ type SyncItem struct {
 
 func (x *SyncItem) Reset() {
 	*x = SyncItem{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1382,7 @@ func (x *SyncItem) String() string {
 func (*SyncItem) ProtoMessage() {}
 
 func (x *SyncItem) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1395,7 @@ func (x *SyncItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncItem.ProtoReflect.Descriptor instead.
 func (*SyncItem) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SyncItem) GetDocument() *AddDocument {
@@ -1304,7 +1437,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1449,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1462,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -1366,7 +1499,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1511,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1524,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -1435,7 +1568,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1580,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1593,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -1530,7 +1663,7 @@ type ReadEventsResult struct {
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1675,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1688,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -1616,7 +1749,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +1761,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +1774,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -1654,7 +1787,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +1799,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1812,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -1705,7 +1838,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1850,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1863,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -1777,7 +1910,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1922,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1935,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -1861,7 +1994,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2006,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2019,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -1930,7 +2063,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +2075,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +2088,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -1982,7 +2115,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2127,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2140,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *EndImport) GetUid() string {
@@ -2028,7 +2161,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2173,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2186,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -2081,7 +2214,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2226,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2239,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -2134,7 +2267,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2279,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2292,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -2184,7 +2317,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2329,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2342,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 type KnowledgeBaseCall struct {
@@ -2307,6 +2440,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_CommitDraft
 	//	*KnowledgeBaseCall_DeleteDraft
 	//	*KnowledgeBaseCall_AddDocuments
+	//	*KnowledgeBaseCall_UpsertDocuments
+	//	*KnowledgeBaseCall_BatchUpdate
 	//	*KnowledgeBaseCall_BatchCancel
 	//	*KnowledgeBaseCall_DropFile
 	//	*KnowledgeBaseCall_ListRevisions
@@ -2318,7 +2453,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2330,7 +2465,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2343,7 +2478,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -3137,6 +3272,24 @@ func (x *KnowledgeBaseCall) GetAddDocuments() *AddDocuments {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetUpsertDocuments() *UpsertDocuments {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_UpsertDocuments); ok {
+			return x.UpsertDocuments
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetBatchUpdate() *v1.BatchUpdateDocumentsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_BatchUpdate); ok {
+			return x.BatchUpdate
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetBatchCancel() *v1.BatchCancelDocumentsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_BatchCancel); ok {
@@ -3513,6 +3666,14 @@ type KnowledgeBaseCall_AddDocuments struct {
 	AddDocuments *AddDocuments `protobuf:"bytes,80,opt,name=add_documents,json=addDocuments,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_UpsertDocuments struct {
+	UpsertDocuments *UpsertDocuments `protobuf:"bytes,340,opt,name=upsert_documents,json=upsertDocuments,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_BatchUpdate struct {
+	BatchUpdate *v1.BatchUpdateDocumentsRequest `protobuf:"bytes,341,opt,name=batch_update,json=batchUpdate,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_BatchCancel struct {
 	BatchCancel *v1.BatchCancelDocumentsRequest `protobuf:"bytes,81,opt,name=batch_cancel,json=batchCancel,proto3,oneof"`
 }
@@ -3697,6 +3858,10 @@ func (*KnowledgeBaseCall_DeleteDraft) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_AddDocuments) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_UpsertDocuments) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_BatchUpdate) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_BatchCancel) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_DropFile) isKnowledgeBaseCall_Operation() {}
@@ -3717,7 +3882,7 @@ type ListFacets struct {
 
 func (x *ListFacets) Reset() {
 	*x = ListFacets{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3729,7 +3894,7 @@ func (x *ListFacets) String() string {
 func (*ListFacets) ProtoMessage() {}
 
 func (x *ListFacets) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3742,7 +3907,7 @@ func (x *ListFacets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
 func (*ListFacets) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
@@ -3771,7 +3936,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3948,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3796,7 +3961,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -3837,7 +4002,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +4014,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +4027,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -3905,7 +4070,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3917,7 +4082,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3930,7 +4095,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -3967,7 +4132,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3979,7 +4144,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3992,7 +4157,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -4034,7 +4199,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4046,7 +4211,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4059,7 +4224,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Use) GetUid() string {
@@ -4201,6 +4366,7 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_DraftEstimate
 	//	*KnowledgeBaseReply_DraftCommitted
 	//	*KnowledgeBaseReply_Added
+	//	*KnowledgeBaseReply_Records
 	//	*KnowledgeBaseReply_Cancelled
 	//	*KnowledgeBaseReply_Revisions
 	//	*KnowledgeBaseReply_Restored
@@ -4213,7 +4379,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4391,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4404,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -4726,6 +4892,15 @@ func (x *KnowledgeBaseReply) GetAdded() *v1.BatchCreateDocumentsResponse {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetRecords() *RecordResults {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Records); ok {
+			return x.Records
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetCancelled() *v1.BatchCancelDocumentsResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Cancelled); ok {
@@ -4964,6 +5139,10 @@ type KnowledgeBaseReply_Added struct {
 	Added *v1.BatchCreateDocumentsResponse `protobuf:"bytes,80,opt,name=added,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Records struct {
+	Records *RecordResults `protobuf:"bytes,340,opt,name=records,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Cancelled struct {
 	Cancelled *v1.BatchCancelDocumentsResponse `protobuf:"bytes,81,opt,name=cancelled,proto3,oneof"`
 }
@@ -5076,6 +5255,8 @@ func (*KnowledgeBaseReply_DraftCommitted) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Added) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_Records) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Cancelled) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Revisions) isKnowledgeBaseReply_Result() {}
@@ -5100,7 +5281,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5112,7 +5293,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5125,7 +5306,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -5181,7 +5362,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5374,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5387,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -5240,7 +5421,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5252,7 +5433,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5265,7 +5446,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -5308,7 +5489,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5320,7 +5501,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5333,7 +5514,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -5367,7 +5548,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5379,7 +5560,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5392,7 +5573,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -5420,7 +5601,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5432,7 +5613,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5445,7 +5626,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -5476,7 +5657,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5488,7 +5669,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5501,7 +5682,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -5546,7 +5727,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5739,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5571,7 +5752,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -5642,7 +5823,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5654,7 +5835,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5667,7 +5848,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -5724,7 +5905,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5736,7 +5917,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5749,7 +5930,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -5785,7 +5966,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5797,7 +5978,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5810,7 +5991,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -5844,7 +6025,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5856,7 +6037,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5869,7 +6050,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -5890,7 +6071,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5902,7 +6083,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5915,7 +6096,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -5950,7 +6131,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5962,7 +6143,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5975,7 +6156,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -5998,7 +6179,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6010,7 +6191,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6023,7 +6204,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -6071,7 +6252,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6264,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6277,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -6144,7 +6325,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6337,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6350,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -6272,7 +6453,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6284,7 +6465,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6297,7 +6478,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -6430,7 +6611,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6442,7 +6623,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6455,7 +6636,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -7316,7 +7497,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7328,7 +7509,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7341,7 +7522,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -7379,7 +7560,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7391,7 +7572,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7404,7 +7585,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -7459,7 +7640,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7471,7 +7652,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7484,7 +7665,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -7550,7 +7731,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7562,7 +7743,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7575,7 +7756,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -7615,7 +7796,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7808,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7821,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -7674,7 +7855,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7686,7 +7867,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7699,7 +7880,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -7718,7 +7899,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7911,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7924,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -7767,7 +7948,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7779,7 +7960,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7792,7 +7973,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -7819,7 +8000,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7831,7 +8012,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7844,7 +8025,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -7865,7 +8046,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7877,7 +8058,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7890,7 +8071,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -7917,7 +8098,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8110,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8123,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -7969,7 +8150,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7981,7 +8162,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7994,7 +8175,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -8017,7 +8198,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8210,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8223,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -8087,7 +8268,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8099,7 +8280,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8112,7 +8293,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -8156,7 +8337,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8168,7 +8349,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8181,7 +8362,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -8216,7 +8397,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8228,7 +8409,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8241,7 +8422,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -8294,7 +8475,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8306,7 +8487,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8319,7 +8500,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -8395,7 +8576,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8407,7 +8588,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8420,7 +8601,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -8854,7 +9035,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8866,7 +9047,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8879,7 +9060,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -8917,7 +9098,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8929,7 +9110,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8942,7 +9123,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -9007,7 +9188,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9019,7 +9200,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9032,7 +9213,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -9074,7 +9255,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9086,7 +9267,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9099,7 +9280,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -9159,7 +9340,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9171,7 +9352,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9184,7 +9365,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -9264,7 +9445,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9276,7 +9457,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9289,7 +9470,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -9348,7 +9529,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9360,7 +9541,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9373,7 +9554,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -9465,7 +9646,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"H\n" +
 	"\x0eFieldViolation\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12 \n" +
-	"\vdescription\x18\x02 \x01(\tR\vdescription\"\xd4\x01\n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\"\x9d\x02\n" +
 	"\tSourceRef\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x1d\n" +
 	"\n" +
@@ -9476,7 +9657,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"media_type\x18\x05 \x01(\tR\tmediaType\x12\x12\n" +
 	"\x04etag\x18\x06 \x01(\tR\x04etag\x12#\n" +
 	"\rlast_modified\x18\a \x01(\tR\flastModified\x12\x12\n" +
-	"\x04file\x18\b \x01(\tR\x04file\"\xdf\x01\n" +
+	"\x04file\x18\b \x01(\tR\x04file\x121\n" +
+	"\x11vector_dimensions\x18\xd4\x02 \x01(\x05H\x00R\x10vectorDimensions\x88\x01\x01B\x14\n" +
+	"\x12_vector_dimensions\"\xdf\x01\n" +
 	"\vAddDocument\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecR\x04spec\x122\n" +
 	"\x06source\x18\x02 \x01(\v2\x1a.granary.node.v1.SourceRefR\x06source\x12#\n" +
@@ -9487,7 +9670,15 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\bsite_run\x18\f \x01(\x03R\asiteRun\"`\n" +
 	"\fAddDocuments\x12:\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x1c.granary.node.v1.AddDocumentR\tdocuments\x12\x14\n" +
-	"\x05batch\x18\x02 \x01(\tR\x05batch\"V\n" +
+	"\x05batch\x18\x02 \x01(\tR\x05batch\"p\n" +
+	"\x0fUpsertDocuments\x12:\n" +
+	"\tdocuments\x18\x01 \x03(\v2\x1c.granary.node.v1.AddDocumentR\tdocuments\x12!\n" +
+	"\frequest_hash\x18\x02 \x01(\tR\vrequestHash\"\xb4\x01\n" +
+	"\rRecordResults\x122\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\x12#\n" +
+	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\x12'\n" +
+	"\x0fmissing_sources\x18\x03 \x03(\x05R\x0emissingSources\x12!\n" +
+	"\funused_blobs\x18\x04 \x03(\tR\vunusedBlobs\"V\n" +
 	"\bDropFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x18\n" +
@@ -9568,7 +9759,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xc93\n" +
+	"\x04Done\"\xe84\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -9671,7 +9862,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0eestimate_draft\x18M \x01(\v2 .granary.v1.EstimateDraftRequestH\x00R\restimateDraft\x12C\n" +
 	"\fcommit_draft\x18N \x01(\v2\x1e.granary.v1.CommitDraftRequestH\x00R\vcommitDraft\x12C\n" +
 	"\fdelete_draft\x18O \x01(\v2\x1e.granary.v1.DeleteDraftRequestH\x00R\vdeleteDraft\x12D\n" +
-	"\radd_documents\x18P \x01(\v2\x1d.granary.node.v1.AddDocumentsH\x00R\faddDocuments\x12L\n" +
+	"\radd_documents\x18P \x01(\v2\x1d.granary.node.v1.AddDocumentsH\x00R\faddDocuments\x12N\n" +
+	"\x10upsert_documents\x18\xd4\x02 \x01(\v2 .granary.node.v1.UpsertDocumentsH\x00R\x0fupsertDocuments\x12M\n" +
+	"\fbatch_update\x18\xd5\x02 \x01(\v2'.granary.v1.BatchUpdateDocumentsRequestH\x00R\vbatchUpdate\x12L\n" +
 	"\fbatch_cancel\x18Q \x01(\v2'.granary.v1.BatchCancelDocumentsRequestH\x00R\vbatchCancel\x128\n" +
 	"\tdrop_file\x18R \x01(\v2\x19.granary.node.v1.DropFileH\x00R\bdropFile\x12J\n" +
 	"\x0elist_revisions\x18\x96\x01 \x01(\v2 .granary.v1.ListRevisionsRequestH\x00R\rlistRevisions\x12D\n" +
@@ -9709,7 +9902,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\x91\x1d\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xce\x1d\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -9772,7 +9965,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rdraft_preview\x18J \x01(\v2 .granary.v1.PreviewDraftResponseH\x00R\fdraftPreview\x12J\n" +
 	"\x0edraft_estimate\x18K \x01(\v2!.granary.v1.EstimateDraftResponseH\x00R\rdraftEstimate\x12J\n" +
 	"\x0fdraft_committed\x18L \x01(\v2\x1f.granary.v1.CommitDraftResponseH\x00R\x0edraftCommitted\x12@\n" +
-	"\x05added\x18P \x01(\v2(.granary.v1.BatchCreateDocumentsResponseH\x00R\x05added\x12H\n" +
+	"\x05added\x18P \x01(\v2(.granary.v1.BatchCreateDocumentsResponseH\x00R\x05added\x12;\n" +
+	"\arecords\x18\xd4\x02 \x01(\v2\x1e.granary.node.v1.RecordResultsH\x00R\arecords\x12H\n" +
 	"\tcancelled\x18Q \x01(\v2(.granary.v1.BatchCancelDocumentsResponseH\x00R\tcancelled\x12B\n" +
 	"\trevisions\x18\x96\x01 \x01(\v2!.granary.v1.ListRevisionsResponseH\x00R\trevisions\x12G\n" +
 	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestored\x12-\n" +
@@ -10143,7 +10337,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -10159,570 +10353,579 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*SourceRef)(nil),                           // 11: granary.node.v1.SourceRef
 	(*AddDocument)(nil),                         // 12: granary.node.v1.AddDocument
 	(*AddDocuments)(nil),                        // 13: granary.node.v1.AddDocuments
-	(*DropFile)(nil),                            // 14: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 15: granary.node.v1.MoveDocument
-	(*SyncItem)(nil),                            // 16: granary.node.v1.SyncItem
-	(*AddDocumentResult)(nil),                   // 17: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 18: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 19: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 20: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 21: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 22: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 23: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 24: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 25: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 26: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 27: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 28: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 29: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 30: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 31: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 32: granary.node.v1.KnowledgeBaseCall
-	(*ListFacets)(nil),                          // 33: granary.node.v1.ListFacets
-	(*FoundSource)(nil),                         // 34: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 35: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 36: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 37: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 38: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 39: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 40: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 41: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 42: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 43: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 44: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 45: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 46: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 47: granary.node.v1.Access
-	(*KeyRecord)(nil),                           // 48: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 49: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 50: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 51: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 52: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 53: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 54: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 55: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 56: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 57: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 58: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 59: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 60: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 61: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 62: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 63: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 64: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 65: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 66: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 67: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 68: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 69: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 70: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 71: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 72: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 73: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 74: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 75: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 76: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 77: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 78: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 79: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 80: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 81: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 82: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 83: granary.node.v1.SearchPageToken
-	nil,                                         // 84: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 85: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 86: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 87: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 88: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 89: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 90: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 91: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 92: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 93: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 94: granary.v1.DocumentSpec
-	(*v1.Document)(nil),                         // 95: granary.v1.Document
-	(*v1.Event)(nil),                            // 96: granary.v1.Event
-	(*v1.Progress)(nil),                         // 97: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 98: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 99: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 100: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 101: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 102: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 103: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 104: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 105: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 106: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 107: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 108: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 109: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 110: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 111: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 112: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 113: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 114: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 115: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 116: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 117: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 118: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 119: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 120: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 121: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 122: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 123: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 124: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 125: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 126: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 127: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 128: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 129: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 130: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 131: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 132: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 133: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 134: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 135: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 136: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 137: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 138: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 139: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 140: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 141: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 142: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 143: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 144: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 145: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 146: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 147: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 148: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 149: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 150: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 151: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 152: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 153: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 154: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 155: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 156: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 157: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 158: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 159: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 160: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 161: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 162: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 163: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 164: granary.v1.DeleteDraftRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 165: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 166: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 167: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 168: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 169: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 170: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 171: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 172: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 173: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 174: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 175: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 176: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 177: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 178: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 179: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 180: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 181: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 182: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 183: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 184: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 185: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 186: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 187: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 188: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 189: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 190: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 191: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 192: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 193: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 194: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 195: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 196: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 197: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 198: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 199: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 200: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 201: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 202: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 203: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 204: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 205: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 206: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 207: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 208: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 209: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 210: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 211: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 212: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 213: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 214: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 215: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 216: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 217: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 218: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 219: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 220: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 221: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 222: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 223: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 224: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 225: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 226: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 227: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 228: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 229: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 230: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 231: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 232: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 233: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 234: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 235: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 236: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 237: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 238: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 239: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 240: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 241: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 242: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 243: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 244: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 245: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 246: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 247: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 248: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 249: granary.v1.File
-	(*v1.Tenant)(nil),                           // 250: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 251: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 252: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 253: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 254: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 255: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 256: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 257: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 258: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 259: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 260: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 261: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 262: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 263: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 264: granary.v1.ListWebhookDeliveriesResponse
+	(*UpsertDocuments)(nil),                     // 14: granary.node.v1.UpsertDocuments
+	(*RecordResults)(nil),                       // 15: granary.node.v1.RecordResults
+	(*DropFile)(nil),                            // 16: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 17: granary.node.v1.MoveDocument
+	(*SyncItem)(nil),                            // 18: granary.node.v1.SyncItem
+	(*AddDocumentResult)(nil),                   // 19: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 20: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 21: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 22: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 23: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 24: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 25: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 26: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 27: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 28: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 29: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 30: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 31: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 32: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 33: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 34: granary.node.v1.KnowledgeBaseCall
+	(*ListFacets)(nil),                          // 35: granary.node.v1.ListFacets
+	(*FoundSource)(nil),                         // 36: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 37: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 38: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 39: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 40: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 41: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 42: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 43: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 44: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 45: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 46: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 47: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 48: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 49: granary.node.v1.Access
+	(*KeyRecord)(nil),                           // 50: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 51: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 52: granary.node.v1.CreateKey
+	(*ReportKeyUse)(nil),                        // 53: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 54: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 55: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 56: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 57: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 58: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 59: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 60: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 61: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 62: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 63: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 64: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 65: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 66: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 67: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 68: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 69: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 70: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 71: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 72: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 73: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 74: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 75: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 76: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 77: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 78: granary.node.v1.TenantReply
+	(*QueryEmbedding)(nil),                      // 79: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 80: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 81: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 82: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 83: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 84: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 85: granary.node.v1.SearchPageToken
+	nil,                                         // 86: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 87: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 88: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 89: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 90: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 91: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 92: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 93: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 94: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 95: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 96: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 97: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 98: granary.v1.Document
+	(*v1.Event)(nil),                            // 99: granary.v1.Event
+	(*v1.Progress)(nil),                         // 100: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 101: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 102: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 103: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 104: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 105: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 106: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 107: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 108: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 109: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 110: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 111: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 112: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 113: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 114: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 115: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 116: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 117: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 118: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 119: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 120: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 121: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 122: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 123: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 124: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 125: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 126: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 127: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 128: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 129: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 130: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 131: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 132: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 133: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 134: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 135: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 136: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 137: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 138: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 139: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 140: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 141: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 142: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 143: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 144: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 145: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 146: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 147: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 148: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 149: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 150: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 151: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 152: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 153: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 154: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 155: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 156: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 157: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 158: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 159: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 160: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 161: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 162: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 163: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 164: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 165: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 166: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 167: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 168: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 169: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 170: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 171: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 172: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 173: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 174: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 175: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 176: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 177: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 178: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 179: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 180: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 181: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 182: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 183: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 184: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 185: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 186: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 187: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 188: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 189: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 190: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 191: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 192: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 193: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 194: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 195: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 196: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 197: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 198: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 199: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 200: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 201: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 202: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 203: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 204: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 205: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 206: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 207: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 208: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 209: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 210: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 211: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 212: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 213: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 214: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 215: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 216: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 217: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 218: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 219: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 220: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 221: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 222: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 223: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 224: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 225: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 226: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 227: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 228: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 229: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 230: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 231: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 232: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 233: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 234: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 235: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 236: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 237: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 238: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 239: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 240: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 241: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 242: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 243: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 244: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 245: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 246: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 247: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 248: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 249: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 250: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 251: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 252: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 253: granary.v1.File
+	(*v1.Tenant)(nil),                           // 254: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 255: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 256: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 257: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 258: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 259: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 260: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 261: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 262: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 263: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 264: granary.v1.Usage
+	(*v1.RecountUsageResponse)(nil),             // 265: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 266: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 267: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 268: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	91,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	93,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	92,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	93,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	84,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	94,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	95,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	86,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	91,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	94,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	93,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	96,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
-	12,  // 13: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	95,  // 14: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	94,  // 15: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 16: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	91,  // 17: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	93,  // 18: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	96,  // 19: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	97,  // 20: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	85,  // 21: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	98,  // 22: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	25,  // 23: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	94,  // 24: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 25: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	95,  // 26: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	99,  // 27: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	100, // 28: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	101, // 29: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	102, // 30: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	103, // 31: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	1,   // 32: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	77,  // 33: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	78,  // 34: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	99,  // 35: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	104, // 36: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	105, // 37: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	106, // 38: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	12,  // 39: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	107, // 40: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	108, // 41: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	109, // 42: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	110, // 43: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	111, // 44: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	112, // 45: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	113, // 46: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	114, // 47: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	115, // 48: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	116, // 49: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	117, // 50: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	33,  // 51: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	118, // 52: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	119, // 53: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	120, // 54: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	121, // 55: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	122, // 56: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	7,   // 57: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	19,  // 58: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	22,  // 59: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	40,  // 60: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	23,  // 61: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	26,  // 62: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	66,  // 63: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	67,  // 64: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	70,  // 65: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	27,  // 66: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	21,  // 67: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	123, // 68: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	124, // 69: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	125, // 70: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	126, // 71: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	127, // 72: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	128, // 73: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	129, // 74: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	130, // 75: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	131, // 76: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	132, // 77: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	133, // 78: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	15,  // 79: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	134, // 80: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	135, // 81: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	136, // 82: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	137, // 83: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	138, // 84: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	139, // 85: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	140, // 86: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	141, // 87: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	142, // 88: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	16,  // 89: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	143, // 90: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	144, // 91: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	145, // 92: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	146, // 93: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	147, // 94: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	28,  // 95: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	148, // 96: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	149, // 97: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	150, // 98: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	151, // 99: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	152, // 100: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	153, // 101: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	29,  // 102: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	154, // 103: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	30,  // 104: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	155, // 105: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	156, // 106: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	35,  // 107: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	37,  // 108: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	157, // 109: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	158, // 110: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	159, // 111: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	18,  // 112: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	160, // 113: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	161, // 114: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	162, // 115: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	163, // 116: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	164, // 117: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 118: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	165, // 119: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	14,  // 120: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	166, // 121: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	167, // 122: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	168, // 123: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	1,   // 124: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	81,  // 125: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	82,  // 126: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	9,   // 127: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	98,  // 128: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	17,  // 129: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	95,  // 130: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	169, // 131: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	170, // 132: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	171, // 133: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	34,  // 134: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	172, // 135: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	173, // 136: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	174, // 137: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	175, // 138: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	176, // 139: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	177, // 140: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	178, // 141: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 142: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	20,  // 143: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	31,  // 144: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	179, // 145: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	180, // 146: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	181, // 147: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	182, // 148: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	183, // 149: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	184, // 150: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	185, // 151: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	186, // 152: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	187, // 153: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	188, // 154: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	189, // 155: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	190, // 156: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	191, // 157: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	100, // 158: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	192, // 159: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	193, // 160: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	194, // 161: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	195, // 162: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	103, // 163: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	196, // 164: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	24,  // 165: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	72,  // 166: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	68,  // 167: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	36,  // 168: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	38,  // 169: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	197, // 170: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	198, // 171: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	199, // 172: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	200, // 173: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	201, // 174: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	202, // 175: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	203, // 176: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	204, // 177: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	205, // 178: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	206, // 179: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	207, // 180: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	208, // 181: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	209, // 182: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	41,  // 183: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	210, // 184: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	211, // 185: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	212, // 186: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	209, // 187: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 188: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	93,  // 189: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	48,  // 190: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 191: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	93,  // 192: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	213, // 193: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	214, // 194: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	52,  // 195: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	93,  // 196: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	93,  // 197: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	91,  // 198: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	91,  // 199: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 200: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	215, // 201: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	216, // 202: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	53,  // 203: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	54,  // 204: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	55,  // 205: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	217, // 206: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	22,  // 207: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	46,  // 208: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	51,  // 209: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	50,  // 210: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	218, // 211: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	219, // 212: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	220, // 213: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	221, // 214: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 215: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	222, // 216: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	223, // 217: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	224, // 218: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	225, // 219: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	226, // 220: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	227, // 221: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	228, // 222: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	229, // 223: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	230, // 224: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	213, // 225: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	231, // 226: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	232, // 227: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	233, // 228: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	234, // 229: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	235, // 230: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	236, // 231: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	49,  // 232: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	237, // 233: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	56,  // 234: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	238, // 235: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	61,  // 236: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	74,  // 237: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	239, // 238: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	65,  // 239: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	60,  // 240: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	73,  // 241: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	71,  // 242: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	63,  // 243: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	59,  // 244: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	240, // 245: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	43,  // 246: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	241, // 247: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	242, // 248: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	243, // 249: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	244, // 250: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	44,  // 251: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	245, // 252: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	246, // 253: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	247, // 254: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	42,  // 255: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	248, // 256: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 257: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	249, // 258: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	207, // 259: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	229, // 260: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	221, // 261: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 262: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	93,  // 263: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	100, // 264: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	69,  // 265: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	69,  // 266: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	93,  // 267: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	91,  // 268: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 269: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	250, // 270: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	40,  // 271: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	251, // 272: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	31,  // 273: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	47,  // 274: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	252, // 275: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	253, // 276: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	254, // 277: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	255, // 278: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	256, // 279: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	257, // 280: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	229, // 281: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	258, // 282: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	259, // 283: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	57,  // 284: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	260, // 285: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	62,  // 286: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	75,  // 287: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	261, // 288: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	64,  // 289: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	45,  // 290: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	262, // 291: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	263, // 292: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	264, // 293: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	0,   // 294: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	80,  // 295: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	79,  // 296: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	86,  // 297: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	80,  // 298: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	87,  // 299: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	77,  // 300: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	88,  // 301: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	89,  // 302: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	93,  // 303: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	90,  // 304: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	95,  // 305: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	306, // [306:306] is the sub-list for method output_type
-	306, // [306:306] is the sub-list for method input_type
-	306, // [306:306] is the sub-list for extension type_name
-	306, // [306:306] is the sub-list for extension extendee
-	0,   // [0:306] is the sub-list for field type_name
+	12,  // 13: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
+	97,  // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	12,  // 15: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
+	98,  // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	96,  // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 18: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	93,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	95,  // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	99,  // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	100, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	87,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	101, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	27,  // 25: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	96,  // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 27: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	98,  // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	102, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	103, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	104, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	105, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	106, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 34: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	79,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	80,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	102, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	107, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	108, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	109, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	12,  // 41: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	110, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	111, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	112, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	113, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	114, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	115, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	116, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	117, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	118, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	119, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	120, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	35,  // 53: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	121, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	122, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	123, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	124, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	125, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	7,   // 59: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	21,  // 60: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	24,  // 61: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	42,  // 62: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	25,  // 63: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	28,  // 64: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	68,  // 65: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	69,  // 66: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	72,  // 67: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	29,  // 68: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	23,  // 69: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	126, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	127, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	128, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	129, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	130, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	131, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	132, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	133, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	134, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	135, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	136, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	17,  // 81: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	137, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	138, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	139, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	140, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	141, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	142, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	143, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	144, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	145, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	18,  // 91: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	146, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	147, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	148, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	149, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	150, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	30,  // 97: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	151, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	152, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	153, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	154, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	155, // 102: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	156, // 103: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	31,  // 104: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	157, // 105: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	32,  // 106: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	158, // 107: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	159, // 108: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	37,  // 109: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	39,  // 110: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	160, // 111: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	161, // 112: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	162, // 113: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	20,  // 114: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	163, // 115: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	164, // 116: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	165, // 117: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	166, // 118: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	167, // 119: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 120: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	14,  // 121: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	168, // 122: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	169, // 123: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	16,  // 124: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	170, // 125: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	171, // 126: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	172, // 127: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	1,   // 128: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	83,  // 129: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	84,  // 130: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	9,   // 131: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	101, // 132: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	19,  // 133: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	98,  // 134: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	173, // 135: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	174, // 136: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	175, // 137: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	36,  // 138: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	176, // 139: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	177, // 140: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	178, // 141: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	179, // 142: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	180, // 143: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	181, // 144: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	182, // 145: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 146: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	22,  // 147: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	33,  // 148: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	183, // 149: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	184, // 150: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	185, // 151: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	186, // 152: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	187, // 153: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	188, // 154: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	189, // 155: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	190, // 156: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	191, // 157: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	192, // 158: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	193, // 159: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	194, // 160: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	195, // 161: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	103, // 162: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	196, // 163: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	197, // 164: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	198, // 165: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	199, // 166: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	106, // 167: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	200, // 168: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	26,  // 169: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	74,  // 170: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	70,  // 171: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	38,  // 172: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	40,  // 173: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	201, // 174: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	202, // 175: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	203, // 176: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	204, // 177: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	205, // 178: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	206, // 179: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	207, // 180: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	15,  // 181: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	208, // 182: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	209, // 183: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	210, // 184: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	211, // 185: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	212, // 186: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	213, // 187: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	43,  // 188: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	214, // 189: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	215, // 190: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	216, // 191: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	213, // 192: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 193: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	95,  // 194: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	50,  // 195: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 196: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	95,  // 197: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	217, // 198: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	218, // 199: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	54,  // 200: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	95,  // 201: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	95,  // 202: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	93,  // 203: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	93,  // 204: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 205: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	219, // 206: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	220, // 207: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	55,  // 208: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	56,  // 209: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	57,  // 210: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	221, // 211: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	24,  // 212: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	48,  // 213: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	53,  // 214: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	52,  // 215: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	222, // 216: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	223, // 217: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	224, // 218: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	225, // 219: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 220: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	226, // 221: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	227, // 222: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	228, // 223: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	229, // 224: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	230, // 225: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	231, // 226: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	232, // 227: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	233, // 228: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	234, // 229: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	217, // 230: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	235, // 231: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	236, // 232: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	237, // 233: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	238, // 234: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	239, // 235: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	240, // 236: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	51,  // 237: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	241, // 238: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	58,  // 239: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	242, // 240: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	63,  // 241: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	76,  // 242: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	243, // 243: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	67,  // 244: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	62,  // 245: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	75,  // 246: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	73,  // 247: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	65,  // 248: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	61,  // 249: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	244, // 250: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	45,  // 251: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	245, // 252: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	246, // 253: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	247, // 254: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	248, // 255: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	46,  // 256: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	249, // 257: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	250, // 258: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	251, // 259: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	44,  // 260: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	252, // 261: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 262: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	253, // 263: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	211, // 264: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	233, // 265: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	225, // 266: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 267: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	95,  // 268: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	103, // 269: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	71,  // 270: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	71,  // 271: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	95,  // 272: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	93,  // 273: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 274: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	254, // 275: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	42,  // 276: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	255, // 277: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	33,  // 278: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	49,  // 279: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	256, // 280: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	257, // 281: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	258, // 282: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	259, // 283: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	260, // 284: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	261, // 285: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	233, // 286: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	262, // 287: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	263, // 288: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	59,  // 289: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	264, // 290: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	64,  // 291: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	77,  // 292: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	265, // 293: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	66,  // 294: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	47,  // 295: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	266, // 296: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	267, // 297: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	268, // 298: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 299: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	82,  // 300: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	81,  // 301: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	88,  // 302: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	82,  // 303: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	89,  // 304: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	79,  // 305: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	90,  // 306: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	91,  // 307: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	95,  // 308: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	92,  // 309: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	98,  // 310: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	311, // [311:311] is the sub-list for method output_type
+	311, // [311:311] is the sub-list for method input_type
+	311, // [311:311] is the sub-list for extension type_name
+	311, // [311:311] is the sub-list for extension extendee
+	0,   // [0:311] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -10730,7 +10933,8 @@ func file_granary_node_v1_node_proto_init() {
 	if File_granary_node_v1_node_proto != nil {
 		return
 	}
-	file_granary_node_v1_node_proto_msgTypes[31].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[10].OneofWrappers = []any{}
+	file_granary_node_v1_node_proto_msgTypes[33].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -10815,12 +11019,14 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_CommitDraft)(nil),
 		(*KnowledgeBaseCall_DeleteDraft)(nil),
 		(*KnowledgeBaseCall_AddDocuments)(nil),
+		(*KnowledgeBaseCall_UpsertDocuments)(nil),
+		(*KnowledgeBaseCall_BatchUpdate)(nil),
 		(*KnowledgeBaseCall_BatchCancel)(nil),
 		(*KnowledgeBaseCall_DropFile)(nil),
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[38].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[40].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -10871,11 +11077,12 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_DraftEstimate)(nil),
 		(*KnowledgeBaseReply_DraftCommitted)(nil),
 		(*KnowledgeBaseReply_Added)(nil),
+		(*KnowledgeBaseReply_Records)(nil),
 		(*KnowledgeBaseReply_Cancelled)(nil),
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[57].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[59].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -10932,7 +11139,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[75].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[77].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -10967,7 +11174,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   90,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

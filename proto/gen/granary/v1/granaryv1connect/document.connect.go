@@ -31,6 +31,12 @@ const (
 	// DocumentServiceBatchCreateDocumentsProcedure is the procedure name of the DocumentService's
 	// BatchCreateDocuments RPC.
 	DocumentServiceBatchCreateDocumentsProcedure = "/granary.v1.DocumentService/BatchCreateDocuments"
+	// DocumentServiceBatchUpsertDocumentsProcedure is the procedure name of the DocumentService's
+	// BatchUpsertDocuments RPC.
+	DocumentServiceBatchUpsertDocumentsProcedure = "/granary.v1.DocumentService/BatchUpsertDocuments"
+	// DocumentServiceBatchUpdateDocumentsProcedure is the procedure name of the DocumentService's
+	// BatchUpdateDocuments RPC.
+	DocumentServiceBatchUpdateDocumentsProcedure = "/granary.v1.DocumentService/BatchUpdateDocuments"
 	// DocumentServiceUploadDocumentProcedure is the procedure name of the DocumentService's
 	// UploadDocument RPC.
 	DocumentServiceUploadDocumentProcedure = "/granary.v1.DocumentService/UploadDocument"
@@ -88,6 +94,22 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchCreateDocuments"),
 			Procedure:        DocumentServiceBatchCreateDocumentsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	documentServiceBatchUpsertDocumentsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchUpsertDocuments"),
+			Procedure:        DocumentServiceBatchUpsertDocumentsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	documentServiceBatchUpdateDocumentsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchUpdateDocuments"),
+			Procedure:        DocumentServiceBatchUpdateDocumentsProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
@@ -232,6 +254,13 @@ type DocumentServiceClient interface {
 	// whose id you can pass to ListDocuments and BatchCancelDocuments. Errors: those of
 	// CreateDocument; the error metadata names the file.
 	BatchCreateDocuments(context.Context, *v1.BatchCreateDocumentsRequest) (*v1.BatchCreateDocumentsResponse, error)
+	// Creates or replaces up to 1,000 small documents by id, in one commit. Unchanged records are
+	// skipped. Each record has its own result, and one that fails does not affect the others. Errors:
+	// RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the records together.
+	BatchUpsertDocuments(context.Context, *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error)
+	// Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
+	// result. The documents are not processed again.
+	BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error)
 	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
 	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
@@ -365,6 +394,13 @@ type DocumentServiceHandler interface {
 	// whose id you can pass to ListDocuments and BatchCancelDocuments. Errors: those of
 	// CreateDocument; the error metadata names the file.
 	BatchCreateDocuments(context.Context, *v1.BatchCreateDocumentsRequest) (*v1.BatchCreateDocumentsResponse, error)
+	// Creates or replaces up to 1,000 small documents by id, in one commit. Unchanged records are
+	// skipped. Each record has its own result, and one that fails does not affect the others. Errors:
+	// RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the records together.
+	BatchUpsertDocuments(context.Context, *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error)
+	// Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
+	// result. The documents are not processed again.
+	BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error)
 	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
 	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
@@ -419,6 +455,8 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 	server.Register(
 		connect.Method{Spec: documentServiceCreateDocumentSpec(), Handler: adapter.createDocument},
 		connect.Method{Spec: documentServiceBatchCreateDocumentsSpec(), Handler: adapter.batchCreateDocuments},
+		connect.Method{Spec: documentServiceBatchUpsertDocumentsSpec(), Handler: adapter.batchUpsertDocuments},
+		connect.Method{Spec: documentServiceBatchUpdateDocumentsSpec(), Handler: adapter.batchUpdateDocuments},
 		connect.Method{Spec: documentServiceUploadDocumentSpec(), Handler: adapter.uploadDocument},
 		connect.Method{Spec: documentServiceAppendUploadSpec(), Handler: adapter.appendUpload},
 		connect.Method{Spec: documentServiceGetDocumentSpec(), Handler: adapter.getDocument},
@@ -476,6 +514,14 @@ func (UnimplementedDocumentServiceHandler) CreateDocument(context.Context, *v1.C
 
 func (UnimplementedDocumentServiceHandler) BatchCreateDocuments(context.Context, *v1.BatchCreateDocumentsRequest) (*v1.BatchCreateDocumentsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchCreateDocuments is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) BatchUpsertDocuments(context.Context, *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchUpsertDocuments is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchUpdateDocuments is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) UploadDocument(context.Context, DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error) {
@@ -549,6 +595,22 @@ func (c *documentServiceClient) CreateDocument(ctx context.Context, req *v1.Crea
 func (c *documentServiceClient) BatchCreateDocuments(ctx context.Context, req *v1.BatchCreateDocumentsRequest) (*v1.BatchCreateDocumentsResponse, error) {
 	var res v1.BatchCreateDocumentsResponse
 	if err := c.client.CallUnary(ctx, documentServiceBatchCreateDocumentsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) BatchUpsertDocuments(ctx context.Context, req *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error) {
+	var res v1.BatchUpsertDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentServiceBatchUpsertDocumentsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) BatchUpdateDocuments(ctx context.Context, req *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error) {
+	var res v1.BatchUpdateDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentServiceBatchUpdateDocumentsSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -686,6 +748,30 @@ func (h documentServiceHandler) batchCreateDocuments(ctx context.Context, _ conn
 		return err
 	}
 	res, err := h.svc.BatchCreateDocuments(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) batchUpsertDocuments(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BatchUpsertDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BatchUpsertDocuments(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) batchUpdateDocuments(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BatchUpdateDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BatchUpdateDocuments(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -107,7 +107,8 @@ export const ChunkingConfigSchema: GenMessage<ChunkingConfig> = /*@__PURE__*/
 export type EmbeddingConfig = Message<"granary.v1.EmbeddingConfig"> & {
   /**
    * Id of the embedding model. The server's configuration defines the available models. Default:
-   * the server's model for new knowledge bases.
+   * the server's model for new knowledge bases. To bring your own vectors, declare an external
+   * model as external:{name}/{dimensions}, such as external:text-embedding-3-small/1536.
    *
    * @generated from field: optional string model = 1;
    */

@@ -1,0 +1,24 @@
+package retrieval
+
+import (
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+)
+
+// ownVector returns the vector that the caller sent with the query, or nil if the model is to embed it. In a search
+// of several knowledge bases, the vector is meant for those with an external model.
+func (q *Query) ownVector() ([]pipeline.QueryVector, error) {
+	vector := q.request.GetVector()
+	switch {
+	case len(vector) == 0 && q.model.NeedsVectors():
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonVectorRequired,
+			"the query has no vector, and this server cannot compute one with the model %s; send its vector, or use keyword search", q.model.Name())
+	case len(vector) == 0, q.model.External == nil && q.part.GetCorpus() != nil:
+		return nil, nil
+	}
+	unit, err := q.model.UnitVector("the query", "vector", vector)
+	if err != nil {
+		return nil, err
+	}
+	return []pipeline.QueryVector{{Space: pipeline.SpaceModel, Vector: unit}}, nil
+}

@@ -1,0 +1,41 @@
+package kb
+
+import (
+	"math"
+
+	"granary.dev/granary/internal/domain/settings"
+)
+
+// ChunkListType is the media type of a source that is a list of chunks in JSON. Only such a source can have vectors.
+const ChunkListType = "application/vnd.granary.chunks+json"
+
+// CheckVector rejects a caller's vector that has no direction. field is its path in the request.
+func CheckVector(field string, vector []float32) error {
+	isZero := true
+	for i, x := range vector {
+		if math.IsNaN(float64(x)) || math.IsInf(float64(x), 0) {
+			return Errorf(CodeInvalidArgument, ReasonVectorInvalid, "%s[%d] is %v; a vector must have finite numbers", field, i, x)
+		}
+		isZero = isZero && x == 0
+	}
+	if isZero {
+		return Errorf(CodeInvalidArgument, ReasonVectorInvalid, "%s has only zeros, so it cannot be compared with others", field)
+	}
+	return nil
+}
+
+// CheckDimensions rejects a caller's vector of length n, or with n = 0 the lack of one, unless it fits the model.
+// owner is what the vector belongs to, such as "the query".
+func CheckDimensions(owner string, n int, model string) error {
+	switch _, want := settings.ParseExternalModel(model); {
+	case n == want:
+		return nil
+	case want == 0:
+		return Errorf(CodeInvalidArgument, ReasonVectorInvalid,
+			"%s has a vector, but this knowledge base computes its own; create one with the embedding model external:NAME/%d", owner, n)
+	case n == 0:
+		return Errorf(CodeInvalidArgument, ReasonVectorRequired, "%s has no vector, and this server cannot compute one with the model %s", owner, model)
+	default:
+		return Errorf(CodeInvalidArgument, ReasonVectorInvalid, "%s has a vector of %d dimensions, but the model %s has %d", owner, n, model, want)
+	}
+}
