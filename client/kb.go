@@ -84,16 +84,6 @@ func (k *KB) Members(ctx context.Context, archive string) iter.Seq2[*granaryv1.D
 	return k.list(ctx, &granaryv1.ListDocumentsRequest{Parent: k.ID, PageSize: listMost, OriginPrefix: "granary-archive://" + path.Base(archive) + "/"})
 }
 
-// Remove deletes up to 1,000 documents by their ids or resource names. Missing documents are ignored.
-func (k *KB) Remove(ctx context.Context, ids ...string) error {
-	request := &granaryv1.BatchDeleteDocumentsRequest{Parent: k.ID}
-	for _, id := range ids {
-		request.Names = append(request.Names, k.name(id))
-	}
-	_, err := Call(ctx, k.client.docs.BatchDeleteDocuments, request)
-	return err
-}
-
 func (k *KB) name(id string) string {
 	if strings.HasPrefix(id, "knowledgeBases/") {
 		return id

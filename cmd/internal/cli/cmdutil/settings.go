@@ -22,7 +22,7 @@ func SettingFlags() []Setting {
 		{"target-words", "chunking.target_words", "target chunk size in words"},
 		{"max-words", "chunking.max_words", "maximum chunk size in words"},
 		{"overlap-sentences", "chunking.overlap_sentences", "number of sentences that consecutive chunks overlap"},
-		{"model", "embedding.model", "embedding model"},
+		{"model", "embedding.model", "embedding model, or external:NAME/DIMENSIONS for your own vectors"},
 		{"mode", "retrieval.mode", "search mode: hybrid, vector (semantic) or keyword"},
 		{"top", "retrieval.top_n", "maximum number of hits"},
 		{"keyword-weight", "retrieval.keyword_weight", "weight of the keyword score in hybrid search, 0 to 1"},

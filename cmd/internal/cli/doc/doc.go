@@ -35,7 +35,7 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 		Example: `  granary doc add handbook ./docs --wait
   granary doc list handbook --state failed`,
 	}))
-	cmd.AddCommand(newAddCmd(a), newGetCmd(a), newListCmd(a), newDeleteCmd(a), newCancelCmd(a), newReprocessCmd(a),
+	cmd.AddCommand(newAddCmd(a), newImportCmd(a), newGetCmd(a), newListCmd(a), newDeleteCmd(a), newCancelCmd(a), newReprocessCmd(a),
 		newChunksCmd(a), newTextCmd(a), newPreviewCmd(a), newSetAccessCmd(a))
 	return cmd
 }

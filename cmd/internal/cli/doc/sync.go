@@ -144,10 +144,12 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 	return nil
 }
 
+// maxBatchDocuments is how many documents one call can list or delete.
+const maxBatchDocuments = 1000
+
 // remove deletes the documents of files that are gone.
 func (ad *adder) remove(ctx context.Context, gone []*granaryv1.Document) error {
-	const atOnce = 1000 // as many as the API takes
-	for batch := range slices.Chunk(gone, atOnce) {
+	for batch := range slices.Chunk(gone, maxBatchDocuments) {
 		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: ad.kb, RequestId: cmdutil.RequestID()}
 		for _, d := range batch {
 			req.Names = append(req.Names, d.GetName())

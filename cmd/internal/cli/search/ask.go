@@ -40,6 +40,7 @@ listed below the answer. If no passage answers the question, the closest matches
 	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
 	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
+	addVectorFlag(cmd.Flags(), &req.Vector)
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
 	set := cmdutil.AddSettings(cmd, "retrieval.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {

@@ -50,6 +50,7 @@ processed, go to standard error.`,
 	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0, "number of adjacent chunks to show before and after each hit")
 	cmd.Flags().Int32Var(&req.PageSize, "page-size", 0, "return this many hits and a token for the next page, up to 500 hits in all")
 	cmd.Flags().StringVar(&req.PageToken, "page-token", "", "continue after the page that printed this `token`; requires --page-size")
+	addVectorFlag(cmd.Flags(), &req.Vector)
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
 	set := cmdutil.AddSettings(cmd, "retrieval.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {

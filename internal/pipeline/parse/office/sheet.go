@@ -32,6 +32,8 @@ type workbook struct {
 	merges []cellRange
 	asides []string // notes, text boxes
 	listed bool     // the sheet has a filter, so it has a header
+
+	sink func(row, column int, text string) error // if set, takes the values of the cells instead
 }
 
 type sheetCell struct {
@@ -80,6 +82,9 @@ func (w *workbook) format(style int) numberFormat {
 	f, known := w.formats[id]
 	if !known {
 		f = parseNumberFormat(core.OrDefault(w.codes[id], builtinFormat(id)))
+		if w.sink != nil && len(f) > 0 && f[0].dated == "" && !strings.HasPrefix(w.codes[id], "00") {
+			f = nil
+		}
 		if len(w.formats) < 1024 {
 			w.formats[id] = f
 		}
@@ -124,6 +129,9 @@ func errorCell(code byte) string {
 func (w *workbook) put(row, column int, text string) error {
 	if !core.HasText(text) {
 		return nil
+	}
+	if w.sink != nil {
+		return w.sink(row, column, text)
 	}
 	w.cells = append(w.cells, sheetCell{int32(row), int32(column), text})
 	return w.spend(len(text) + len(" | "))

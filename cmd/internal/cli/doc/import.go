@@ -1,0 +1,160 @@
+package doc
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/records"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+type importOptions struct {
+	roles                                       records.Roles
+	rule                                        cmdutil.RuleFlags
+	batch, idPrefix, mediaType, encoding, sheet string
+	prune, force, dryRun, wait                  bool
+}
+
+func newImportCmd(a *cmdutil.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "import KB FILE",
+		Short: "Import each record of a JSONL, JSON, CSV or XLSX file as a document",
+		Long: `Fields that you do not name are inferred and shown; the remaining ones become typed metadata. FILE
+may be compressed with gzip, or - for standard input.
+
+Unchanged records are skipped, so import again to update or to resume. A bad record is reported with
+its line, the others are imported, and the command exits with 1.`,
+		Example: `  granary doc import shop products.csv --dry-run
+  granary doc import tickets tickets.jsonl --id id --text subject,body --prune --wait`,
+		Args: cmdutil.ExactArgs("KB", "FILE"),
+	}
+	var o importOptions
+	o.flags(cmd.Flags())
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
+		im := &importer{importOptions: o, session: s, out: out, kb: resource.KBName(args[0]), path: args[1], stdin: a.Env.Stdin}
+		if err := im.prepare(ctx); err != nil {
+			return err
+		}
+		return im.run(ctx)
+	})
+	return cmd
+}
+
+func (o *importOptions) flags(f *pflag.FlagSet) {
+	f.StringSliceVar(&o.roles.ID, "id", nil, "`fields` that identify a record")
+	f.StringSliceVar(&o.roles.Title, "title", nil, "`fields` for the display name")
+	f.StringSliceVar(&o.roles.Text, "text", nil, "`fields` to search, in this order")
+	f.StringSliceVar(&o.roles.Date, "date", nil, "`field` with the record's own date")
+	f.StringSliceVar(&o.roles.Access, "access", nil, "`field` with the allowed principals, or the id of a named rule")
+	f.StringSliceVar(&o.roles.Vector, "vector", nil, "`field` with the embedding, for an external model")
+	f.StringSliceVar(&o.roles.Ignore, "ignore", nil, "`fields` to leave out")
+	f.StringVar(&o.idPrefix, "id-prefix", "", "`prefix` that keeps the ids apart from those of other files")
+	f.StringVar(&o.batch, "batch", "", "`id` under which the records are listed and pruned (default: the file's name)")
+	f.StringVar(&o.mediaType, "type", "", "media type of the text (default: text/plain)")
+	f.StringVar(&o.encoding, "encoding", "", "character encoding (default: detected)")
+	f.StringVar(&o.sheet, "sheet", "", "`name` of the sheet (default: the first)")
+	f.BoolVar(&o.prune, "prune", false, "delete the batch's documents that are no longer in the file")
+	f.BoolVar(&o.force, "force", false, "prune even most of the batch, or despite unreadable records")
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the fields and check the file without importing it")
+	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
+	o.rule.Add(f)
+}
+
+// prepare checks and completes the options.
+func (im *importer) prepare(ctx context.Context) (err error) {
+	info, statErr := os.Stat(im.path)
+	switch im.access, err = im.rule.Rule(); {
+	case err != nil:
+		return err
+	case len(im.roles.Access) > 1 || len(im.roles.Vector) > 1 || im.roles.Access != nil && len(im.roles.Access) == 0:
+		return cmdutil.Usagef("--access and --vector take one field")
+	case im.access != nil && im.roles.Access != nil:
+		return cmdutil.Usagef("--access cannot be combined with a rule for all records")
+	case im.prune && (im.path == "-" || statErr == nil && !info.Mode().IsRegular()):
+		return cmdutil.Usagef("--prune reads the records twice; save them to a file")
+	}
+	im.name = filepath.Base(im.path)
+	if im.path == "-" {
+		im.name = "stdin"
+	}
+	const maxBatchID = 64
+	id := records.DocumentID(cmp.Or(im.batch, strings.TrimSpace(im.name+" "+im.sheet)))
+	im.Batch = strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
+	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: im.kb})
+	if im.roles.Vector == nil && !settings.IsExternalModel(res.GetKnowledgeBase().GetConfig().GetEmbedding().GetModel()) {
+		im.roles.Vector = []string{}
+	}
+	return err
+}
+
+// scan reads the file, and calls each for every row until that fails. The first scan infers the mapping.
+func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err error) {
+	data, size, err := im.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = data.Close() }()
+	im.bar = im.out.NewByteBar(output.OneLine(im.name), size, data)
+	defer im.bar.Close()
+	file := &records.File{Name: im.name, Data: im.bar, Encoding: im.encoding, Sheet: im.sheet, Note: func(string) {}}
+	if im.Fields == nil {
+		file.Note = func(text string) { im.notef("note: %s", text) }
+	}
+	var held []records.Row
+	release := func() {
+		if im.Fields == nil {
+			err = im.infer(file.Columns, held)
+		}
+		for ; len(held) > 0 && err == nil; held = held[1:] {
+			err = cmp.Or(ctx.Err(), each(held[0]))
+		}
+	}
+	readErr := file.Read(ctx, func(row records.Row) bool {
+		if held = append(held, row); im.Fields != nil || len(held) == records.SampleRows {
+			release()
+		}
+		return err == nil
+	})
+	if err == nil && len(held) > 0 {
+		release()
+	}
+	if err = cmp.Or(err, ctx.Err()); err == nil && readErr != nil {
+		return &cmdutil.Failure{Message: fmt.Sprintf("%s: %v", im.name, readErr)}
+	}
+	return err
+}
+
+func (im *importer) open(ctx context.Context) (_ io.ReadCloser, size int64, _ error) {
+	if im.path == "-" {
+		return io.NopCloser(interruptibleReader{ctx, im.stdin}), 0, nil
+	}
+	info, err := os.Stat(im.path)
+	if err != nil {
+		return nil, 0, err
+	}
+	file, err := os.Open(im.path)
+	return file, info.Size(), err
+}
+
+// interruptibleReader gives up a read when its context ends.
+type interruptibleReader struct {
+	ctx context.Context
+	in  io.Reader
+}
+
+// Read implements io.Reader.
+func (r interruptibleReader) Read(p []byte) (int, error) {
+	return cmdutil.Interruptible(r.ctx, func() (int, error) { return r.in.Read(p) })
+}

@@ -1,0 +1,156 @@
+package doc
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/records"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	importProgressEvery = 5 * time.Second
+	// maxListedFailures bounds the failures in the JSON result. Standard error has all.
+	maxListedFailures = 1000
+)
+
+// importReport is the result of an import, as --json prints it.
+type importReport struct {
+	Batch     string           `json:"batch"`
+	Fields    *records.Mapping `json:"fields"`
+	Read      int              `json:"read"`
+	Created   int              `json:"created"`
+	Updated   int              `json:"updated"`
+	Unchanged int              `json:"unchanged"`
+	Deleted   int              `json:"deleted"`
+	Failed    int              `json:"failed"`
+	Failures  []recordFailure  `json:"failures,omitempty"`
+
+	moved    map[string]int // documents that were in another batch, by that batch
+	repeated map[string]int // records beyond a quota, by reason
+	reported time.Time      // of the last progress line
+}
+
+type recordFailure struct {
+	Line    int    `json:"line"`
+	ID      string `json:"id,omitempty"`
+	Reason  string `json:"reason,omitempty"` // if the server rejected the record
+	Message string `json:"message"`
+}
+
+// notef prints a line in place of the progress bar.
+func (im *importer) notef(format string, args ...any) {
+	im.bar.Close()
+	im.out.Notef("%s", strings.ReplaceAll(output.Sanitize(fmt.Sprintf(format, args...)), "\n", " "))
+}
+
+// infer sets the mapping and shows it.
+func (im *importer) infer(columns []string, sample []records.Row) error {
+	m, err := records.Infer(im.roles, columns, sample)
+	if err != nil {
+		return cmdutil.Usagef("%s: %v", im.name, err)
+	}
+	im.Fields, m.IDPrefix = m, im.idPrefix
+	show := func(role string, fields []string, otherwise string) {
+		if text := cmp.Or(strings.Join(fields, ", "), otherwise); text != "" && !im.out.JSON {
+			im.notef("%-9s %s", role, text)
+		}
+	}
+	var metadata []string
+	for _, key := range slices.Sorted(maps.Keys(m.Types)) {
+		metadata = append(metadata, fmt.Sprintf("%s (%s)", key, m.Types[key]))
+	}
+	show("id", m.ID, "none: an edited record becomes a new document; name a field with --id")
+	show("title", m.Title, "")
+	show("text", m.Text, "all fields")
+	show("date", m.Date, "")
+	show("access", m.Access, "")
+	show("vector", m.Vector, "")
+	show("metadata", metadata, "")
+	for key := range m.Types {
+		field, _, _ := strings.Cut(key, ".")
+		if m.Access == nil && im.access == nil && slices.Contains([]string{"access", "acl", "allow", "permissions"}, strings.ToLower(field)) {
+			im.notef("note: the field %s restricts nobody unless you pass --access %[1]s", field)
+			break
+		}
+	}
+	return nil
+}
+
+func (im *importer) count(id string, r *granaryv1.RecordResult) {
+	if r.GetPreviousBatch() != "" {
+		im.moved[r.GetPreviousBatch()]++
+	}
+	switch r.GetOutcome() {
+	case granaryv1.RecordOutcome_RECORD_OUTCOME_CREATED:
+		im.Created++
+	case granaryv1.RecordOutcome_RECORD_OUTCOME_UPDATED:
+		im.Updated++
+	case granaryv1.RecordOutcome_RECORD_OUTCOME_UNCHANGED:
+		im.Unchanged++
+	default:
+		im.fail(recordFailure{im.lines[id], id, r.GetReason(), r.GetMessage()})
+	}
+}
+
+func (im *importer) fail(f recordFailure) {
+	if im.Failed++; len(im.Failures) < maxListedFailures {
+		im.Failures = append(im.Failures, f)
+	}
+	if f.Reason == kb.ReasonDocumentLimit || f.Reason == kb.ReasonStorageLimit {
+		if im.repeated[f.Reason]++; im.repeated[f.Reason] > 1 {
+			return
+		}
+	}
+	im.notef("%s, line %d: %s", im.name, f.Line, strings.TrimPrefix(f.Reason+": "+f.Message, ": "))
+}
+
+func (im *importer) showProgress(pending int64) {
+	if time.Since(im.reported) >= importProgressEvery {
+		im.reported = time.Now()
+		im.notef("%s read, %d waiting to be processed", output.Plural(im.Read, "record"), pending)
+	}
+}
+
+// finish prints the result, also of an import that err has cut short.
+func (im *importer) finish(err error) error {
+	if im.Read+im.Deleted == 0 {
+		return cmp.Or[error](err, &cmdutil.Failure{Message: im.name + " has no records"})
+	}
+	im.showNotes()
+	switch read := output.Plural(im.Read, "record"); {
+	case im.out.JSON:
+		err = cmp.Or(err, im.out.JSONValue(im.importReport))
+	case im.dryRun:
+		im.out.Printf("dry run: %s, %d invalid, %d to delete\n", read, im.Failed, im.Deleted)
+	default:
+		im.out.Printf("%s: %d created, %d updated, %d unchanged, %d deleted, %d failed\n", read, im.Created, im.Updated, im.Unchanged, im.Deleted, im.Failed)
+	}
+	switch {
+	case err != nil && !im.dryRun:
+		im.notef("note: the import is incomplete; running it again skips what was imported")
+	case err == nil && im.Failed > 0:
+		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %s failed", im.Failed, output.Plural(im.Read, "record"))}
+	}
+	return cmp.Or(err, im.out.WriteErr)
+}
+
+func (im *importer) showNotes() {
+	each := func(counts map[string]int, noun, format string) {
+		for _, key := range slices.Sorted(maps.Keys(counts)) {
+			im.notef(format, output.Plural(counts[key], noun), key)
+		}
+	}
+	if im.Fields != nil {
+		each(im.Fields.Omitted, "value", "note: left out %s of %q, too long for metadata; name the field in --text or --ignore")
+	}
+	each(im.repeated, "record", "note: %s failed with %s")
+	each(im.moved, "document", "note: replaced %s of the batch %s; for the same table pass --batch %[2]s, and for another --id-prefix")
+}

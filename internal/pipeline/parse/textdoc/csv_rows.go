@@ -1,0 +1,48 @@
+package textdoc
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// maxRowBytes is how far ReadRows looks ahead, and so the size of the longest row.
+const maxRowBytes = 8 << 20
+
+// ReadRows streams delimited text in UTF-8 until yield returns false. usual is the separator that the file's name
+// suggests. line is where a row begins, and unclosed reports a quotation mark in it that nothing closes.
+func ReadRows(in io.Reader, usual string, yield func(line int, cells []string, unclosed bool) bool) error {
+	var r csvReader
+	for line, atEnd := 1, false; ; {
+		if !atEnd && len(r.rest) < maxRowBytes {
+			more, err := io.ReadAll(io.LimitReader(in, maxRowBytes))
+			if err != nil {
+				return err
+			}
+			r.rest, atEnd = r.rest+string(more), len(more) < maxRowBytes
+		}
+		before := r.rest
+		if before == "" {
+			return nil
+		}
+		if r.sep == "" {
+			if r.rest, r.sep = declaredSeparator(before); r.sep == "" {
+				r.sep = sniffSeparator(before, usual)
+			} else {
+				r.rest, line = strings.TrimPrefix(r.rest, "\n"), line+1
+			}
+			continue
+		}
+		r.unclosed = 0
+		cells := r.row()
+		if len(cells) > maxFields || r.rest == "" && !atEnd {
+			return fmt.Errorf("line %d: the row has more than %d fields or %d MiB", line, maxFields, maxRowBytes>>20)
+		}
+		if !yield(line, cells, r.unclosed > 0) {
+			return nil
+		}
+		read := before[:len(before)-len(r.rest)]
+		line += cmp.Or(strings.Count(read, "\n"), strings.Count(read, "\r"))
+	}
+}

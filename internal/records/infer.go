@@ -1,0 +1,180 @@
+package records
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// SampleRows is how many records [Infer] should see.
+const SampleRows = 1000
+
+// Roles name the fields that are more than metadata. A nil role is to be inferred, and an empty one is not used.
+type Roles struct {
+	ID     []string `json:"id"` // several are joined; none: the id is a hash of the record
+	Title  []string `json:"title"`
+	Text   []string `json:"text"` // none: all fields, with their names
+	Date   []string `json:"date"`
+	Access []string `json:"access"` // never inferred
+	Vector []string `json:"vector"`
+	Ignore []string `json:"ignore"`
+}
+
+// The usual names of fields, as [fold] writes them, the likeliest first.
+const (
+	idNames     = "id uuid guid key sku"
+	titleNames  = "title subject name question headline productname summary"
+	textNames   = "text body content contents pagecontent document description question answer message summary abstract comment"
+	dateNames   = "date updatedat updated modified publishedat published createdat created timestamp"
+	vectorNames = "vector embedding embeddings values"
+)
+
+var (
+	idSuffix   = regexp.MustCompile(`[a-z](Id|ID)$|[ _-](?i:id|key|no|number)$|\$oid$`)
+	separators = strings.NewReplacer(" ", "", "_", "", "-", "")
+)
+
+// fold removes what spellings of a name differ in.
+func fold(name string) string { return separators.Replace(strings.ToLower(keyOf(name))) }
+
+// keyOf removes the prefix under which vector databases export metadata.
+func keyOf(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, "payload."), "metadata.")
+}
+
+// sample is the values of the first records, by field.
+type sample struct {
+	names  []string // in the order of the columns, or sorted
+	values map[string][]any
+	rows   int
+}
+
+// Infer completes the roles and finds the types of fields. columns is the header of a table.
+func Infer(roles Roles, columns []string, rows []Row) (*Mapping, error) {
+	s := &sample{names: slices.Clone(columns), values: make(map[string][]any)}
+	for _, r := range rows {
+		s.rows += min(1, len(r.Fields))
+		for name, value := range r.Fields {
+			s.values[name] = append(s.values[name], value)
+		}
+	}
+	if columns == nil {
+		s.names = slices.Sorted(maps.Keys(s.values))
+	}
+	m := &Mapping{Roles: roles, Types: make(map[string]string), Omitted: make(map[string]int), notations: make(map[string]notation), needsDate: roles.Date != nil}
+	for _, role := range []*[]string{&m.ID, &m.Title, &m.Text, &m.Date, &m.Access, &m.Vector, &m.Ignore} {
+		if err := s.resolve(role); err != nil {
+			return nil, err
+		}
+	}
+	s.names = slices.DeleteFunc(s.names, func(name string) bool { return m.isHidden(name) || s.values[name] == nil })
+	for _, name := range s.names {
+		m.notations[name] = notationOf(s.values[name])
+	}
+	s.inferRoles(m)
+	for _, name := range s.names {
+		for _, value := range s.values[name] {
+			if v := m.value(name, value); v != nil && m.isMetadata(name) {
+				m.Types[keyOf(name)] = string(v.ProtoReflect().WhichOneof(v.ProtoReflect().Descriptor().Oneofs().Get(0)).Name())
+				break
+			}
+		}
+	}
+	return m, nil
+}
+
+// resolve spells the fields of a role as the file does.
+func (s *sample) resolve(role *[]string) error {
+	*role = slices.Clone(*role)
+	for i, name := range *role {
+		if s.rows == 0 || slices.ContainsFunc(s.names, func(field string) bool { return isWithin(field, name) }) {
+			continue
+		}
+		at := slices.IndexFunc(s.names, func(field string) bool { return fold(field) == fold(name) })
+		if at < 0 {
+			return fmt.Errorf("the first %d records have no field %q; their fields are %.64q", s.rows, name, s.names[:min(len(s.names), 100)])
+		}
+		(*role)[i] = s.names[at]
+	}
+	return nil
+}
+
+func (s *sample) inferRoles(m *Mapping) {
+	always := func(string) bool { return true }
+	if m.ID == nil {
+		m.ID = s.inferID()
+	}
+	if m.Title == nil {
+		m.Title = s.find(titleNames, always)
+	}
+	if m.Date == nil {
+		m.Date = s.find(dateNames, func(name string) bool { return m.time(name, s.values[name][0]) != nil })
+	}
+	if m.Vector == nil {
+		m.Vector = s.find(vectorNames, s.isVector)
+	}
+	if m.Text != nil {
+		return
+	}
+	for _, name := range s.names {
+		if !slices.Contains(m.Title, name) && m.notations[name] == nil && !s.isVector(name) && s.isProse(name) {
+			m.Text = append(m.Text, name)
+		}
+	}
+	if m.Text != nil {
+		m.Text = slices.Concat(m.Title, m.Text)
+	}
+}
+
+// find returns the first field that has one of the names and fits.
+func (s *sample) find(names string, fits func(name string) bool) []string {
+	for want := range strings.FieldsSeq(names) {
+		if i := slices.IndexFunc(s.names, func(name string) bool { return fold(name) == want && fits(name) }); i >= 0 {
+			return []string{s.names[i]}
+		}
+	}
+	return nil
+}
+
+func (s *sample) inferID() []string {
+	if found := s.find(idNames, func(name string) bool { return fold(name) == "id" || s.isUnique(name) }); found != nil {
+		return found
+	}
+	if i := slices.IndexFunc(s.names, func(name string) bool { return idSuffix.MatchString(name) && s.isUnique(name) }); i >= 0 {
+		return []string{s.names[i]}
+	}
+	return nil
+}
+
+// isUnique tolerates a few bad records, so that they do not change the ids of all others.
+func (s *sample) isUnique(name string) bool {
+	seen := make(map[string]bool)
+	for _, v := range s.values[name] {
+		seen[textOf(v)] = true
+	}
+	return 10*len(seen) >= 9*s.rows
+}
+
+func (s *sample) isVector(name string) bool {
+	vector, _ := vectorOf(s.values[name][0])
+	return len(vector) > 1
+}
+
+// isProse reports whether a field is named like a text, or has long values with several words.
+func (s *sample) isProse(name string) bool {
+	const minWords = 5
+	words, unspaced := 0, 0
+	for _, v := range s.values[name] {
+		text, _ := stringOf(v)
+		words += len(strings.Fields(text))
+		for _, r := range text {
+			if unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai) {
+				unspaced++
+			}
+		}
+	}
+	return words+unspaced/3 >= minWords*len(s.values[name]) || slices.Contains(strings.Fields(textNames), fold(name))
+}

@@ -1,0 +1,197 @@
+package records
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/client/sources"
+	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The limits of granary.v1.Record.
+const (
+	maxKeyChars   = 64
+	maxValueChars = 1024
+	maxTextBytes  = 4 << 20
+)
+
+// Mapping turns rows into records.
+type Mapping struct {
+	Roles
+	Types    map[string]string `json:"metadata"` // of the metadata in the sample, by key
+	Omitted  map[string]int    `json:"omitted"`  // counts the values that metadata cannot hold, by field
+	IDPrefix string            `json:"-"`
+
+	notations map[string]notation
+	needsDate bool // an unreadable date fails its record
+}
+
+// Record converts a row. With an error, the result still has the document id if that is known.
+func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
+	if row.Err != nil {
+		return nil, row.Err
+	}
+	id, err := m.id(row)
+	if err != nil {
+		return nil, err
+	}
+	title := strings.Join(strings.Fields(join(row, m.Title, " ")), " ")
+	r = &v1.Record{DocumentId: DocumentID(m.IDPrefix + id), DisplayName: clip.Bytes(cmp.Or(title, id), maxValueChars), Text: join(row, m.Text, "\n\n")}
+	if len(m.Text) == 0 {
+		r.Text = m.labelled(row)
+	}
+	switch {
+	case r.GetText() == "":
+		return r, fmt.Errorf("the record has no text in %q", m.Text)
+	case len(r.GetText()) > maxTextBytes:
+		return r, errors.New("the text is longer than 4 MiB; add it as a file")
+	}
+	if date := join(row, m.Date, " "); date != "" && !isPlaceholder(date) {
+		if r.DocumentTime = m.time(m.Date[0], date); r.GetDocumentTime() == nil && m.needsDate {
+			return r, fmt.Errorf("the date %.64q is invalid or ambiguous; write it as 2027-03-01 or 2027-03-01T09:00:00Z", date)
+		}
+	}
+	if len(m.Access) > 0 {
+		r.Access, err = ruleOf(row.Fields, m.Access[0])
+	}
+	if len(m.Vector) > 0 && err == nil {
+		r.Vector, err = vectorOf(row.Fields[m.Vector[0]])
+	}
+	if r.TypedMetadata = m.metadata(row, r.GetDocumentId() != id || len(m.ID) > 1); len(r.GetTypedMetadata()) > kb.MaxMetadata {
+		return r, fmt.Errorf("the record has %d metadata fields, and the limit is %d; leave some out with --ignore", len(r.GetTypedMetadata()), kb.MaxMetadata)
+	}
+	return r, err
+}
+
+// DocumentID returns id if it is a valid document id, and otherwise derives one from it.
+func DocumentID(id string) string {
+	if kb.ValidDocumentID(id) {
+		return id
+	}
+	sum := sha256.Sum256([]byte(id))
+	return sources.ID(id) + hex.EncodeToString(sum[4:8]) // its own 32 bits would collide among a million
+}
+
+func (m *Mapping) id(row Row) (string, error) {
+	if len(m.ID) == 0 {
+		sum := sha256.Sum256([]byte(m.labelled(row)))
+		return hex.EncodeToString(sum[:10]), nil
+	}
+	for _, name := range m.ID {
+		if textOf(row.Fields[name]) == "" {
+			return "", fmt.Errorf("the record has no id in %q", name)
+		}
+	}
+	return join(row, m.ID, "_"), nil
+}
+
+func join(row Row, names []string, separator string) string {
+	var parts []string
+	for _, name := range names {
+		if text := strings.TrimSpace(textOf(row.Fields[name])); text != "" {
+			parts = append(parts, text)
+		}
+	}
+	return strings.Join(parts, separator)
+}
+
+// labelled writes a line "name: value" for each field.
+func (m *Mapping) labelled(row Row) string {
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(row.Fields)) {
+		if !m.isHidden(name) {
+			lines = append(lines, name+": "+textOf(row.Fields[name]))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// isWithin reports whether a field has a name, or is part of the object with that name.
+func isWithin(field, name string) bool {
+	rest, ok := strings.CutPrefix(field, name)
+	return ok && (rest == "" || rest[0] == '.')
+}
+
+// isHidden reports whether a field belongs in neither text nor metadata.
+func (m *Mapping) isHidden(field string) bool {
+	within := func(name string) bool { return isWithin(field, name) }
+	return slices.ContainsFunc(m.Ignore, within) || slices.ContainsFunc(m.Access, within) || slices.Contains(m.Vector, field)
+}
+
+func (m *Mapping) isMetadata(field string) bool {
+	return !m.isHidden(field) && !slices.Contains(m.ID, field) && !slices.Contains(m.Title, field) && !slices.Contains(m.Text, field)
+}
+
+// metadata converts the fields without a role, and withID also those of the id.
+func (m *Mapping) metadata(row Row, withID bool) map[string]*v1.MetadataValue {
+	out := make(map[string]*v1.MetadataValue, len(row.Fields))
+	for name, value := range row.Fields {
+		if keepsID := withID && slices.Contains(m.ID, name) && !m.isHidden(name); !keepsID && !m.isMetadata(name) {
+			continue
+		}
+		key, v := keyOf(name), m.value(name, value)
+		if row.Fields[key] != nil {
+			key = name
+		}
+		switch {
+		case v == nil:
+		case fitsMetadata(key, v):
+			out[key] = v
+		default:
+			m.Omitted[name]++
+		}
+	}
+	return out
+}
+
+func fitsMetadata(key string, v *v1.MetadataValue) bool {
+	text := v.GetText()
+	if len(v.GetList().GetValues()) > kb.MaxListItems {
+		return false
+	} else if v.GetList() != nil {
+		text = typedmeta.ListText(v)
+	}
+	return key != "" && utf8.RuneCountInString(key) <= maxKeyChars && utf8.RuneCountInString(text) <= maxValueChars
+}
+
+// value converts a value of a field. It returns nil for a placeholder among numbers or dates.
+func (m *Mapping) value(field string, value any) *v1.MetadataValue {
+	text, isText := stringOf(value)
+	read, sampled := m.notations[field]
+	if isText && !sampled {
+		read = notationOf([]any{value})
+	}
+	if isText && read != nil {
+		if v := read(text); v != nil || isPlaceholder(text) {
+			return v
+		}
+	}
+	if v, err := typedmeta.FromJSON(value); err == nil {
+		return v
+	}
+	return &v1.MetadataValue{Value: &v1.MetadataValue_Text{Text: textOf(value)}}
+}
+
+// time reads a date in the notation of its field, or in one that is clear by itself.
+func (m *Mapping) time(field string, value any) *timestamppb.Timestamp {
+	text := textOf(value)
+	if t := m.value(field, text).GetTime(); t != nil {
+		return t
+	}
+	if read := notationOf([]any{text}); read != nil {
+		return read(text).GetTime()
+	}
+	return epochTime(text)
+}

@@ -1,0 +1,116 @@
+// Package records reads files of records, and maps their fields to documents for a bulk import.
+//
+// It streams JSON Lines, JSON arrays, CSV and XLSX. A record that cannot be read is reported with its line, and
+// reading goes on. A value is converted only if its column leaves no doubt; otherwise it stays text.
+package records
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+const (
+	headBytes      = 1 << 20 // decide the format and the encoding
+	maxRecordBytes = 8 << 20
+)
+
+var (
+	errTooLarge = fmt.Errorf("the record is larger than %d MiB", maxRecordBytes>>20)
+	errNotUTF8  = errors.New("the record is not valid UTF-8; name the file's encoding with --encoding")
+)
+
+// Row is one record as the file has it.
+type Row struct {
+	Line int // where it begins, from 1
+	// Fields has no empty values. Each is a cell, or a JSON string, number, boolean or array. The fields of nested
+	// objects have names such as "author.name".
+	Fields map[string]any
+	Err    error // why it could not be read
+}
+
+// cell is a value in a table, which has no type of its own.
+type cell string
+
+// File is a source of records.
+type File struct {
+	Name     string
+	Data     io.Reader
+	Encoding string       // of text; "": detected
+	Sheet    string       // of a workbook; "": the first
+	Note     func(string) // is told what was guessed or skipped
+
+	Columns []string // the header of a table, set before its first row
+}
+
+// Read calls yield for each record until it returns false. An error means that the rest of the file is unknown.
+func (f *File) Read(ctx context.Context, yield func(Row) bool) error {
+	in, head, err := peek(f.Data)
+	if err == nil && bytes.HasPrefix(head, []byte("\x1f\x8b")) {
+		var unpacked io.Reader
+		if unpacked, err = gzip.NewReader(in); err == nil {
+			in, head, err = peek(unpacked)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if bytes.HasPrefix(head, []byte("PK\x03\x04")) {
+		return f.readWorkbook(ctx, in, yield)
+	}
+	if in, head, err = f.decode(in, head); err != nil {
+		return err
+	}
+	extension, start := path.Ext(strings.TrimSuffix(strings.ToLower(f.Name), ".gz")), bytes.TrimSpace(head)
+	switch {
+	case bytes.HasPrefix(start, []byte("%PDF")), bytes.Count(head[:min(len(head), 1024)], []byte{0}) > 8:
+		return errFormat
+	case extension == ".tsv", extension == ".tab":
+		return f.readDelimited(in, "\t", yield)
+	case slices.Contains([]string{".json", ".jsonl", ".ndjson"}, extension), extension != ".csv" && bytes.IndexAny(start, "[{") == 0:
+		return f.readJSON(in, head, extension, yield)
+	}
+	return f.readDelimited(in, ",", yield)
+}
+
+var errFormat = errors.New("the file is not JSON Lines, a JSON array, CSV or XLSX; save it in one of these formats")
+
+func peek(r io.Reader) (*bufio.Reader, []byte, error) {
+	in := bufio.NewReaderSize(r, headBytes)
+	head, err := in.Peek(headBytes)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return in, head, err
+}
+
+// decode converts text to UTF-8.
+func (f *File) decode(in io.Reader, head []byte) (*bufio.Reader, []byte, error) {
+	charset := core.CanonicalCharset(f.Encoding)
+	if f.Encoding != "" && charset == "" {
+		return nil, nil, fmt.Errorf("the encoding %q is unknown", f.Encoding)
+	}
+	for n := len(head); n > headBytes-4 && head[n-1] >= 0x80; n-- { // it may end inside a character
+		head = head[:n-1]
+	}
+	var decoder transform.Transformer = transform.Nop
+	if charset = cmp.Or(charset, core.DecodeText(head, "").Charset); charset != core.CharsetUTF8 {
+		if decoder = core.EncodingOf(charset).NewDecoder(); f.Encoding == "" {
+			f.Note("reading the file as " + charset + "; if that is wrong, pass --encoding")
+		}
+	}
+	return peek(transform.NewReader(transform.NewReader(in, decoder), unicode.BOMOverride(transform.Nop)))
+}

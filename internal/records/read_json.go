@@ -1,0 +1,155 @@
+package records
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+var (
+	// arrayStart matches the beginning of an array of records.
+	arrayStart = regexp.MustCompile(`^\s*\[`)
+	// wrappedStart matches the beginning of an object, up to its first array if that has objects: {"total": 2, "items": [{
+	wrappedStart = regexp.MustCompile(`^\s*\{[^\[]*"([^"]*)"\s*:\s*\[\s*\{`)
+	// indentedStart matches the beginning of an object that spans lines.
+	indentedStart = regexp.MustCompile(`^\s*\{[ \t]*[\r\n]`)
+)
+
+// readJSON tells the layouts of JSON apart.
+func (f *File) readJSON(in *bufio.Reader, head []byte, extension string, yield func(Row) bool) error {
+	s, skip := &splitter{in: in, line: 1}, 0
+	hasLines := bytes.Contains(head, []byte("}\n{")) || bytes.Contains(head, []byte("}\r\n{"))
+	if start := arrayStart.Find(head); start != nil && !hasLines {
+		skip = len(start)
+	} else if m := wrappedStart.FindSubmatch(head); m != nil && extension == ".json" && !hasLines {
+		skip, s.wrapped = len(m[0])-1, true
+		f.Note(fmt.Sprintf("reading the records in the array %.64q", m[1]))
+	} else {
+		s.byLine = !indentedStart.Match(head)
+	}
+	s.inArray, s.line = skip > 0, 1+bytes.Count(head[:skip], []byte("\n"))
+	_, _ = in.Discard(skip) // they are buffered
+	for {
+		line, err := s.next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil || !yield(parseObject(line, s.value)) {
+			return err
+		}
+	}
+}
+
+// splitter finds the values of a file without decoding them, so that an invalid one does not hide the next.
+type splitter struct {
+	in       *bufio.Reader
+	byLine   bool // each line is a value
+	inArray  bool // a closing bracket is due
+	wrapped  bool // what follows that bracket is not records
+	line     int
+	previous byte
+	value    []byte // cut off after maxRecordBytes+1
+}
+
+func (s *splitter) readByte() (byte, error) {
+	c, err := s.in.ReadByte()
+	if errors.Is(err, io.EOF) && s.inArray {
+		err = fmt.Errorf("line %d: the file ends inside its JSON array; it is incomplete, or a bracket is missing", s.line)
+	}
+	if c == '\r' || c == '\n' && s.previous != '\r' {
+		s.line++
+	}
+	s.previous = c
+	return c, err
+}
+
+// next reads a value and returns its first line.
+func (s *splitter) next() (line int, err error) {
+	for {
+		switch c, err := s.readByte(); {
+		case err != nil:
+			return 0, err
+		case c == ']' && s.wrapped:
+			return 0, io.EOF
+		case c == ']' && s.inArray, c == '[' && !s.inArray && !s.byLine:
+			s.inArray = c == '['
+		case c > ' ' && c != ',':
+			line = s.line
+			if err = s.readValue(c); errors.Is(err, io.EOF) {
+				err = nil
+			}
+			return line, err
+		}
+	}
+}
+
+// readValue reads the value that begins with c. A string ends with its line at the latest.
+func (s *splitter) readValue(c byte) (err error) {
+	s.value = s.value[:0]
+	for depth, quoted, escaped := 0, false, false; err == nil; c, err = s.readByte() {
+		if len(s.value) <= maxRecordBytes {
+			s.value = append(s.value, c)
+		}
+		switch {
+		case c == '\n' || c == '\r':
+			if quoted, escaped = false, false; depth == 0 {
+				return nil
+			}
+		case s.byLine, escaped:
+			escaped = false
+		case quoted:
+			quoted, escaped = c != '"', c == '\\'
+		case c == '"':
+			quoted = true
+		case c == '{' || c == '[':
+			depth++
+		case depth == 0 && (c == ',' || c == ']' && s.inArray):
+			return s.in.UnreadByte()
+		case c == '}' || c == ']':
+			if depth--; depth <= 0 {
+				return nil
+			}
+		}
+	}
+	return err
+}
+
+func parseObject(line int, data []byte) Row {
+	switch {
+	case len(data) > maxRecordBytes:
+		return Row{Line: line, Err: errTooLarge}
+	case !utf8.Valid(data):
+		return Row{Line: line, Err: errNotUTF8}
+	case data[0] != '{':
+		return Row{Line: line, Err: errors.New("the record is not a JSON object")}
+	}
+	var object map[string]any
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	if err := d.Decode(&object); err != nil {
+		return Row{Line: line, Err: fmt.Errorf("the record is not valid JSON: %w", err)}
+	}
+	if len(bytes.Trim(data[d.InputOffset():], ", \t\r\n")) > 0 {
+		return Row{Line: line, Err: errors.New("the line goes on after its JSON object")}
+	}
+	row := Row{Line: line, Fields: make(map[string]any, len(object))}
+	flatten(row.Fields, "", object)
+	return row
+}
+
+func flatten(fields map[string]any, prefix string, object map[string]any) {
+	for name, value := range object {
+		text, isText := value.(string)
+		if nested, ok := value.(map[string]any); ok {
+			flatten(fields, prefix+name+".", nested)
+		} else if value != nil && (!isText || strings.TrimSpace(text) != "") {
+			fields[prefix+name] = value
+		}
+	}
+}

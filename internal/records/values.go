@@ -1,0 +1,211 @@
+package records
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A notation reads one way of writing a type. It returns nil for any other text.
+type notation func(text string) *v1.MetadataValue
+
+var (
+	timeNotations = []notation{
+		timeNotation(`^\d{4}[-/.]\d`, "2006-1-2", "2006/1/2", "2006.1.2"),
+		timeNotation(`^\d\d?[-/.]\d`, "2/1/2006", "2.1.2006", "2-1-2006"),
+		timeNotation(`^\d\d?[-/]\d`, "1/2/2006", "1-2-2006"),
+		timeNotation(`^.{5,13}[ -]\d{4}`, "2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006"),
+	}
+	// Leading zeros and plus signs belong to codes and telephone numbers.
+	plainNumber   = numberNotation(`^[-−]?(0|[1-9]\d*)(\.\d+)?([eE][-+]\d+)?$`)
+	cellNotations = append([]notation{
+		numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?$`, ",", ""),
+		numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(\.\d{3})+)(,\d+)?$`, ".", "", ",", "."),
+		parseBoolean, parseList,
+	}, timeNotations...)
+)
+
+func numberNotation(pattern string, replacements ...string) notation {
+	form, plain := regexp.MustCompile(pattern), strings.NewReplacer(append(replacements, "−", "-")...)
+	return func(text string) (v *v1.MetadataValue) {
+		if form.MatchString(text) {
+			v, _ = typedmeta.ParseNumber(plain.Replace(text))
+		}
+		return v
+	}
+}
+
+// timeNotation reads days with an optional time, which is in UTC unless it has an offset.
+func timeNotation(pattern string, days ...string) notation {
+	form, layouts := regexp.MustCompile(pattern), []string(nil)
+	for _, day := range days {
+		for _, clock := range []string{"", "T15:04:05Z07:00", " 15:04:05", "T15:04:05", " 15:04", "T15:04", " 15:04:05Z07:00", " 15:04:05Z07", " 15:04:05Z0700",
+			"T15:04:05Z0700", "T15:04Z07:00", " 15:04:05 Z0700", " 15:04:05 UTC", " 15:04:05 GMT", " 3:04:05 PM", " 3:04 PM"} {
+			layouts = append(layouts, day+clock)
+		}
+	}
+	return func(text string) *v1.MetadataValue {
+		if !form.MatchString(text) {
+			return nil
+		}
+		for _, layout := range layouts {
+			if t, err := time.Parse(layout, text); err == nil && t.Year() > 1 {
+				return &v1.MetadataValue{Value: &v1.MetadataValue_Time{Time: timestamppb.New(t)}}
+			}
+		}
+		return nil
+	}
+}
+
+func parseBoolean(text string) *v1.MetadataValue {
+	if is := strings.EqualFold(text, "true"); is || strings.EqualFold(text, "false") {
+		return &v1.MetadataValue{Value: &v1.MetadataValue_Boolean{Boolean: is}}
+	}
+	return nil
+}
+
+func parseList(text string) (v *v1.MetadataValue) {
+	if strings.HasPrefix(text, "[") {
+		v, _ = typedmeta.ParseList(text)
+	}
+	return v
+}
+
+// isPlaceholder reports whether a text stands for a missing number or date.
+func isPlaceholder(text string) bool {
+	return slices.Contains([]string{"-", "na", "n/a", "#n/a", "nan", "null", "none", `\n`, "#div/0!", "#value!", "#ref!"}, strings.ToLower(text))
+}
+
+// notationOf returns the notation that reads all texts among the values of a field. It returns nil if none does, or
+// if two disagree, as about 01/02/2024 or 1,234.
+func notationOf(values []any) (found notation) {
+	candidates, texts := timeNotations, []string(nil) // JSON has its own numbers
+	for _, v := range values {
+		if _, ok := v.(cell); ok {
+			candidates = cellNotations
+		}
+		if text, ok := stringOf(v); ok && !isPlaceholder(text) {
+			texts = append(texts, text)
+		}
+	}
+	readsAll := func(n notation) bool {
+		return len(texts) > 0 && !slices.ContainsFunc(texts, func(text string) bool { return n(text) == nil })
+	}
+	if len(candidates) == len(cellNotations) && readsAll(plainNumber) {
+		return plainNumber
+	}
+	for _, n := range candidates {
+		switch {
+		case !readsAll(n):
+		case found == nil:
+			found = n
+		default:
+			return nil
+		}
+	}
+	return found
+}
+
+func stringOf(value any) (string, bool) {
+	if c, ok := value.(cell); ok {
+		return string(c), true
+	}
+	text, ok := value.(string)
+	return text, ok
+}
+
+// textOf returns any value as text, and the items of an array as lines.
+func textOf(value any) string {
+	if text, ok := stringOf(value); ok || value == nil {
+		return text
+	}
+	if items, ok := value.([]any); ok {
+		lines := make([]string, len(items))
+		for i, item := range items {
+			lines[i] = textOf(item)
+		}
+		return strings.Join(lines, "\n")
+	}
+	data, _ := json.Marshal(value) // it was decoded from JSON
+	return string(data)
+}
+
+// epochTime reads the seconds or milliseconds since 1970, from 1973 on. Smaller numbers may be years or days.
+func epochTime(text string) *timestamppb.Timestamp {
+	switch x, _ := strconv.ParseFloat(text, 64); {
+	case x >= 1e8 && x < 1e10:
+		return timestamppb.New(time.UnixMilli(int64(x * 1000)))
+	case x >= 1e11 && x < 1e13:
+		return timestamppb.New(time.UnixMilli(int64(x)))
+	}
+	return nil
+}
+
+// vectorOf reads a JSON array of numbers, or its text as pgvector, PostgreSQL and NumPy write it.
+func vectorOf(value any) (vector []float32, err error) {
+	items, isArray := value.([]any)
+	if !isArray {
+		for item := range strings.FieldsSeq(strings.ReplaceAll(strings.Trim(textOf(value), "[]{}"), ",", " ")) {
+			items = append(items, json.Number(item))
+		}
+	}
+	for i, item := range items {
+		number, _ := item.(json.Number)
+		x, err := strconv.ParseFloat(number.String(), 32)
+		if err != nil {
+			return nil, fmt.Errorf("item %d of the vector is not a number", i+1)
+		}
+		vector = append(vector, float32(x))
+	}
+	return vector, nil
+}
+
+// principalSeparator is a comma, semicolon or line break before a principal. An id may contain commas too.
+var principalSeparator = regexp.MustCompile(`\s*[,;|\s]\s*(user:|group:|key:)`)
+
+func principalsOf(value any) []string {
+	text := strings.TrimSpace(textOf(value))
+	if list := parseList(text); list != nil {
+		value = typedmeta.ToJSON(list)
+	}
+	items, isArray := value.([]any)
+	if !isArray && text != "" {
+		return strings.Split(principalSeparator.ReplaceAllString(text, "\n$1"), "\n")
+	}
+	var principals []string
+	for _, item := range items {
+		principals = append(principals, textOf(item))
+	}
+	return principals
+}
+
+// ruleOf reads the access rule in a field: the id of a named rule, the allowed principals, or an object with allow and deny.
+func ruleOf(fields map[string]any, name string) (*v1.AccessRule, error) {
+	for other := range fields {
+		if key, ok := strings.CutPrefix(other, name+"."); ok && key != "allow" && key != "deny" {
+			return nil, fmt.Errorf("the access rule has the key %.64q; it can have allow and deny", key)
+		}
+	}
+	allow, deny := append(principalsOf(fields[name]), principalsOf(fields[name+".allow"])...), principalsOf(fields[name+".deny"])
+	if id, _ := stringOf(fields[name]); id != kb.Everyone && kb.ValidDocumentID(id) && deny == nil {
+		return &v1.AccessRule{Id: id}, nil
+	}
+	if len(allow) == 0 {
+		return nil, errors.New(`the access rule is empty; to let all viewers see the record, write "everyone"`)
+	}
+	if _, err := kb.NewAccessRule(name, "", [][]string{allow}, deny); err != nil {
+		return nil, err
+	}
+	return &v1.AccessRule{Allow: []*v1.AllowList{{Principals: allow}}, Deny: deny}, nil
+}
