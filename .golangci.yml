@@ -319,7 +319,7 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/internal/domain/kb, granary.dev/granary/internal/domain/settings, granary.dev/granary/internal/domain/tenant,
             granary.dev/granary/internal/domain/journal/trail, granary.dev/granary/cluster/scaling/backtest,
-            granary.dev/granary/gateway/mcp/tools, granary.dev/granary/internal/domain/quality$]
+            granary.dev/granary/gateway/mcp/toolserver, granary.dev/granary/gateway/tools, granary.dev/granary/internal/domain/quality$]
           deny:
             - {pkg: granary.dev/granary/internal/domain, desc: "the command line is a client of the public API"}
             - {pkg: granary.dev/granary/internal/pipeline, desc: "the command line is a client of the public API"}

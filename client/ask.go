@@ -14,7 +14,8 @@ import (
 // Answer is an LLM's answer to a question.
 type Answer struct {
 	Question   string
-	Hits       []*granaryv1.Hit // the passages that the LLM was given
+	Steps      []*granaryv1.ResearchStep // if the request asks for research or for steps
+	Hits       []*granaryv1.Hit          // the passages that the LLM was given
 	Statements []*Statement
 	End        *granaryv1.AnswerEnd // the outcome; nil until the answer is complete
 }
@@ -44,6 +45,9 @@ func History(earlier ...*Answer) func(*granaryv1.AskRequest) {
 	}
 }
 
+// Research is an edit function for [KB.Ask] that lets the LLM search and read in several steps.
+func Research(r *granaryv1.AskRequest) { r.Research = new(true) }
+
 // Ask has the server's LLM answer a question from the knowledge base, and waits for the whole answer. The edit
 // functions can set a [History], a filter and other options.
 func (k *KB) Ask(ctx context.Context, question string, edit ...func(*granaryv1.AskRequest)) (*Answer, error) {
@@ -57,8 +61,8 @@ func (k *KB) Ask(ctx context.Context, question string, edit ...func(*granaryv1.A
 }
 
 // AskStream is like [KB.Ask], but yields each statement as soon as it is written, and fills in the answer as it goes.
-// Iterating sends the question, and leaving the loop cancels the answer. Transient errors are retried until the hits
-// have arrived.
+// Iterating sends the question, and leaving the loop cancels the answer. Transient errors are retried until the first
+// message has arrived.
 func (k *KB) AskStream(ctx context.Context, question string, edit ...func(*granaryv1.AskRequest)) (*Answer, iter.Seq2[*Statement, error]) {
 	request := &granaryv1.AskRequest{KnowledgeBase: k.ID, Question: question}
 	for _, change := range edit {
@@ -80,7 +84,7 @@ func (k *KB) AskStream(ctx context.Context, question string, edit ...func(*grana
 			if err != nil {
 				return err
 			}
-			answer.Hits = first.GetFound().GetHits()
+			answer.addContext(first)
 			rest = answer.read(stream.Receive, yield)
 			cancel() // or Close would wait for an abandoned answer
 			return nil
@@ -94,7 +98,16 @@ func (k *KB) AskStream(ctx context.Context, question string, edit ...func(*grana
 	}
 }
 
-// read receives the statements and the end. It returns nil if yield has stopped it.
+// addContext records a step or the hits.
+func (a *Answer) addContext(message *granaryv1.AskResponse) {
+	if step := message.GetStep(); step != nil {
+		a.Steps = append(a.Steps, step)
+	} else if found := message.GetFound(); found != nil {
+		a.Hits = found.GetHits()
+	}
+}
+
+// read receives the rest of the stream. It returns nil if yield has stopped it.
 func (a *Answer) read(receive func() (*granaryv1.AskResponse, error), yield func(*Statement, error) bool) error {
 	for {
 		message, err := receive()
@@ -117,6 +130,8 @@ func (a *Answer) read(receive func() (*granaryv1.AskResponse, error), yield func
 			if a.Statements = append(a.Statements, s); !yield(s, nil) {
 				return nil
 			}
+		default:
+			a.addContext(message)
 		}
 	}
 }

@@ -17,7 +17,10 @@ import (
 )
 
 // scriptedAnswers fails its first call, and then acts as each question says.
-type scriptedAnswers struct{ calls atomic.Int32 }
+type scriptedAnswers struct {
+	granaryv1connect.UnimplementedAskServiceHandler
+	calls atomic.Int32
+}
 
 func (s *scriptedAnswers) Ask(ctx context.Context, r *granaryv1.AskRequest, stream granaryv1connect.AskServiceAskServerStream) error {
 	unavailable := connect.NewError(connect.CodeUnavailable, "try again")
@@ -27,6 +30,9 @@ func (s *scriptedAnswers) Ask(ctx context.Context, r *granaryv1.AskRequest, stre
 	text := "First. "
 	for _, turn := range r.GetHistory() {
 		text += turn.GetQuestion() + turn.GetAnswer()
+	}
+	if r.GetResearch() {
+		stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Step{Step: &granaryv1.ResearchStep{Tool: "query"}}})
 	}
 	err := errors.Join(
 		stream.Send(&granaryv1.AskResponse{Item: &granaryv1.AskResponse_Found{Found: &granaryv1.SearchResponse{Hits: []*granaryv1.Hit{{Text: "a"}, {Text: "b"}}}}}),
@@ -57,6 +63,9 @@ func TestL3_AskRetriesOnlyBeforeTheAnswerBegins(t *testing.T) {
 	first, err := kb.Ask(t.Context(), "When? ")
 	if err != nil || first.Text() != "First. " || first.Statements[0].Sources[0].GetText() != "b" || first.End.GetModel() != "small" {
 		t.Fatalf("%+v, %v", first, err)
+	}
+	if a, err := kb.Ask(t.Context(), "Why?", client.Research); err != nil || len(a.Steps) != 1 || len(a.Statements[0].Sources) != 1 {
+		t.Errorf("research: %+v, %v", a, err)
 	}
 	for _, question := range []string{"fail", "omit the end"} {
 		before := script.calls.Load()

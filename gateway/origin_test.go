@@ -46,6 +46,7 @@ func streamRequests(t *testing.T) map[string][]string {
 		"DownloadDocument":    {`{"name":"knowledgeBases/handbook/documents/d1"}`},
 		"WatchEvents":         {`{"knowledgeBase":"handbook"}`},
 		"Ask":                 {`{"knowledgeBase":"handbook","question":"When?"}`},
+		"TestAnswers":         {`{"knowledgeBase":"handbook"}`},
 		"ExportKnowledgeBase": {`{"name":"handbook"}`},
 		"ImportKnowledgeBase": {`{"spec":{"knowledgeBaseId":"handbook"}}`, `{"data":"` + base64.StdEncoding.EncodeToString(b.Bytes()) + `"}`},
 		"ExportTenant":        {`{}`},
@@ -59,7 +60,7 @@ func streamRequests(t *testing.T) map[string][]string {
 // asksNoGrain are RPCs that are answered without a grain, or from elsewhere.
 var asksNoGrain = []string{
 	"ListConnectorTypes", "WhoAmI", "AppendUpload", "UploadPart", // of the call alone
-	"GetFile", "ListFiles", "DownloadFile",
+	"GetFile", "ListFiles", "DownloadFile", "GetAnswer", "DeleteAnswer",
 	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
 	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket",
 	"ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",

@@ -62,6 +62,7 @@ func unaryMethods(t *testing.T) map[string]string {
 
 		"GetAnalytics": handbook, "ListUnansweredQuestions": handbook, "DeleteUnansweredQuestions": `{"knowledgeBase":"handbook","queries":["q"]}`,
 		"ListTestQuestions": handbook, "SuggestTestQuestions": handbook, "SetTestQuestions": `{"knowledgeBase":"handbook","questions":[{"query":"q","phrase":"p"}]}`,
+		"GetAnswer": `{"answerId":"a"}`, "DeleteAnswer": `{"answerId":"a"}`,
 		"DeleteTestQuestions": `{"knowledgeBase":"handbook","ids":["q1"]}`, "CreateTestRun": handbook, "ListTestRuns": handbook,
 		"GetTestRun": `{"knowledgeBase":"handbook","number":1}`,
 
@@ -206,7 +207,7 @@ func TestRoles_B1(t *testing.T) {
 			}
 			res, out := w.post(token, procedure, body)
 			denied := res.StatusCode == 403 && strings.Contains(out, kb.ReasonPermission)
-			passed := res.StatusCode == 409 || (strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService")) && !denied || (name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") && res.StatusCode == 200 || name == "GetFile" && res.StatusCode == 404
+			passed := res.StatusCode == 409 || (strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService") || strings.Contains(procedure, "AskService")) && !denied || (name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") && res.StatusCode == 200 || name == "GetFile" && res.StatusCode == 404
 			if have >= need && !passed || have < need && !denied {
 				t.Errorf("%s as %q: %d %s", name, role, res.StatusCode, out)
 			}

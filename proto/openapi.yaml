@@ -2557,11 +2557,13 @@ paths:
       description: |-
         Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
         `found`, continues with each statement as soon as it is complete, and closes with `end`.
+        In research mode, steps can precede `found`.
 
         Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
         RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
         (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
-        (ANSWER_NOT_FOUND) if previousAnswerId is unknown or has expired.
+        (ANSWER_NOT_FOUND) if previousAnswerId is unknown or has expired; RESOURCE_EXHAUSTED
+        (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED).
 
         Required role: viewer.
       x-granary-role: viewer
@@ -2581,6 +2583,67 @@ paths:
             application/x-ndjson:
               schema:
                 $ref: "#/components/schemas/AskResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AskService/GetAnswer:
+    post:
+      tags:
+        - AskService
+      operationId: getAnswer
+      summary: Returns an answer that the caller stored
+      description: |-
+        Returns an answer that the caller stored.
+
+        Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
+        its sources is deleted, replaced or hidden from the caller.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetAnswerRequest"
+            example:
+              answerId: ID
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetAnswerResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AskService/DeleteAnswer:
+    post:
+      tags:
+        - AskService
+      operationId: deleteAnswer
+      summary: Deletes an answer that the caller stored
+      description: |-
+        Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+
+        Errors: NOT_FOUND (ANSWER_NOT_FOUND).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteAnswerRequest"
+            example:
+              answerId: ID
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DeleteAnswerResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.QualityService/GetAnalytics:
@@ -2826,6 +2889,39 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/CreateTestRunResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/TestAnswers:
+    post:
+      tags:
+        - QualityService
+      operationId: testAnswers
+      summary: "Runs an evaluation of answers: asks each test question, and streams its result"
+      description: |-
+        Runs an evaluation of answers: asks each test question, and streams its result. The last message
+        has the test run. Each question counts as an API call.
+
+        Errors: those of CreateTestRun and Ask.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/TestAnswersRequest"
+            example:
+              knowledgeBase: handbook
+              retrieval:
+                research: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/TestAnswersResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.QualityService/ListTestRuns:
@@ -5987,7 +6083,7 @@ components:
         outcome:
           $ref: "#/components/schemas/AnswerOutcome"
         message:
-          description: Human-readable explanation, if the question was not answered.
+          description: Human-readable explanation, if the question was not answered or the answer is partial.
           type: string
         cutShort:
           description: The answer was truncated at the length limit.
@@ -5996,12 +6092,27 @@ components:
           description: The model name that the LLM reported. Empty if the LLM was not called.
           type: string
         inputTokens:
-          description: Token usage (inputTokens and outputTokens). 0 if the LLM does not report it.
+          description: Token usage (inputTokens and outputTokens) of all LLM calls for this answer.
           type: string
           format: int64
         outputTokens:
           type: string
           format: int64
+        partial:
+          description: |-
+            The LLM did not get all that the question needs, for example because research reached a limit.
+            Show message to the reader.
+          type: boolean
+        research:
+          description: The answer was written in research mode.
+          type: boolean
+        stepCount:
+          description: Number of research steps.
+          type: integer
+          format: int32
+        tokensEstimated:
+          description: The LLM did not report the usage of some call, which was estimated at four bytes per token.
+          type: boolean
     AnswerOutcome:
       description: |-
         The outcome of a question.
@@ -6015,6 +6126,30 @@ components:
         - ANSWER_OUTCOME_ANSWERED
         - ANSWER_OUTCOME_NOT_FOUND
         - ANSWER_OUTCOME_UNCITED
+    AnswerScore:
+      description: The score of one answer, or the sum over a test run.
+      type: object
+      properties:
+        phrasesExpected:
+          description: Number of questions that expect a phrase.
+          type: integer
+          format: int32
+        phrasesPresent:
+          description: Number of answers that contain their phrase.
+          type: integer
+          format: int32
+        documentsExpected:
+          description: Number of questions that expect a document.
+          type: integer
+          format: int32
+        documentsCited:
+          description: Number of answers that cite one of their documents.
+          type: integer
+          format: int32
+        tokens:
+          description: Input and output tokens.
+          type: string
+          format: int64
     AnswerStatement:
       description: One sentence, table or code block of an answer.
       type: object
@@ -6032,6 +6167,13 @@ components:
         uncited:
           description: The LLM cited no hit for this statement, so it may be a hallucination.
           type: boolean
+        unsupportedFigures:
+          description: |-
+            The numbers, dates and quotations of the statement that are not in its cited passages, and do not
+            follow from them by rounding or simple arithmetic. Plain text. Uncited statements are not checked.
+          type: array
+          items:
+            type: string
     ApiKey:
       description: An API key, without its secret.
       type: object
@@ -6179,17 +6321,38 @@ components:
           items:
             $ref: "#/components/schemas/SearchTarget"
           maxItems: 16
+        research:
+          description: |-
+            Research mode: the LLM searches and reads in several steps before it answers. Default: the
+            setting retrieval.research.
+          type: boolean
+        steps:
+          description: Streams the steps also if it is the setting, not this request, that turns research mode on.
+          type: boolean
+        trial:
+          description: Marks a test question, which is excluded from analytics, as in SearchRequest.
+          type: boolean
+        clientData:
+          description: |-
+            With store only: your own data, which GetAnswer returns.
+
+            At most 64 KiB in UTF-8.
+          type: string
     AskResponse:
-      description: At most one of `found`, `statement` and `end` is set.
+      description: At most one of `found`, `statement`, `end` and `step` is set.
       type: object
       properties:
         found:
           $ref: "#/components/schemas/SearchResponse"
-          description: The hits given to the LLM as context. They come from up to four searches.
+          description: |-
+            The passages given to the LLM as context. A hit without a document is a list or count of
+            documents, and has only a display name and a text.
         statement:
           $ref: "#/components/schemas/AnswerStatement"
         end:
           $ref: "#/components/schemas/AnswerEnd"
+        step:
+          $ref: "#/components/schemas/ResearchStep"
         queries:
           description: "With found only: the queries that were searched for."
           type: array
@@ -6864,7 +7027,7 @@ components:
           type: integer
           format: int32
         document:
-          description: "Format: knowledgeBases/{kb}/documents/{doc}."
+          description: "Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited."
           type: string
         version:
           type: string
@@ -7273,6 +7436,26 @@ components:
         additional:
           description: The original may be right, so it was searched too, and weighs more. Otherwise it was replaced.
           type: boolean
+    CountedDocument:
+      description: A searchable document that facets have counted.
+      type: object
+      properties:
+        document:
+          description: "Format: knowledgeBases/{kb}/documents/{doc}."
+          type: string
+        displayName:
+          type: string
+        title:
+          type: string
+        version:
+          type: string
+          format: int64
+        documentTime:
+          description: The document's own date, if it has one.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     CreateApiKeyRequest:
       type: object
       required:
@@ -7754,6 +7937,21 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+    DeleteAnswerRequest:
+      type: object
+      required:
+        - answerId
+      properties:
+        answerId:
+          description: The answerId of AskResponse.
+          type: string
+          minLength: 1
+          maxLength: 64
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: The asUser of the question, if it had one.
+    DeleteAnswerResponse:
+      type: object
     DeleteConnectorRequest:
       type: object
       required:
@@ -8813,6 +9011,7 @@ components:
                       - KEYS_NOT_FOUND
                       - KNOWLEDGE_BASE_EXISTS
                       - KNOWLEDGE_BASE_NOT_FOUND
+                      - LLM_TOKEN_LIMIT
                       - MASTER_KEY_MISSING
                       - NODE_NOT_FOUND
                       - NODE_STATE
@@ -8824,6 +9023,7 @@ components:
                       - QUERY_EMPTY
                       - RECEIPT_NOT_FOUND
                       - REQUEST_INVALID
+                      - RESEARCH_NOT_ALLOWED
                       - RESUME_TOKEN_INVALID
                       - REVISION_NOT_KEPT
                       - REVISION_NOT_REACHED
@@ -9657,6 +9857,43 @@ components:
           items:
             type: integer
             format: int32
+    GetAnswerRequest:
+      type: object
+      required:
+        - answerId
+      properties:
+        answerId:
+          description: The answerId of AskResponse.
+          type: string
+          minLength: 1
+          maxLength: 64
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: The asUser of the question, if it had one.
+    GetAnswerResponse:
+      type: object
+      properties:
+        found:
+          $ref: "#/components/schemas/SearchResponse"
+          description: The hits that citations refer to. Only cited hits are filled in, and without their text.
+        queries:
+          type: array
+          items:
+            type: string
+        statements:
+          type: array
+          items:
+            $ref: "#/components/schemas/AnswerStatement"
+        end:
+          $ref: "#/components/schemas/AnswerEnd"
+        createTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        clientData:
+          description: As in AskRequest.
+          type: string
     GetApiKeyRequest:
       type: object
       required:
@@ -11150,6 +11387,19 @@ components:
             type: number
             format: float
           maxItems: 4096
+        words:
+          description: |-
+            Counts only documents that have all of these words, in any inflection, in their text, title or
+            name. Unlike with query, the counts are exact.
+
+            At most 512 bytes in UTF-8.
+          type: string
+        maxDocuments:
+          description: Also lists up to this many of the counted documents.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 100
     ListFacetsResponse:
       type: object
       properties:
@@ -11172,6 +11422,11 @@ components:
         partial:
           description: The search for the query reached the limit of 100 hits, so the counts are lower bounds.
           type: boolean
+        documents:
+          description: "With maxDocuments only: the newest documents by their own date, then those without one."
+          type: array
+          items:
+            $ref: "#/components/schemas/CountedDocument"
     ListFeedbackRequest:
       type: object
       required:
@@ -12259,7 +12514,7 @@ components:
         metric:
           description: |-
             The limit's name: apiCallsPerHour, vectorOperationsPerMinute, storageBytes,
-            documentsPerKnowledgeBase or concurrentProcessing.
+            documentsPerKnowledgeBase, concurrentProcessing or llmTokensPerDay.
           type: string
         limit:
           description: "The current limit: base, plus for a rate limit the burst allowance at the start of this window."
@@ -12643,6 +12898,23 @@ components:
       properties:
         document:
           $ref: "#/components/schemas/Document"
+    ResearchStep:
+      description: A completed tool call of research mode.
+      type: object
+      properties:
+        tool:
+          description: "The tool: query, read, grep, listDocuments or listFacets. Empty if the LLM named an unknown one."
+          type: string
+        description:
+          description: What was done, as one line of plain text. It can quote the LLM.
+          type: string
+        passageCount:
+          description: Number of passages that the tool returned.
+          type: integer
+          format: int32
+        error:
+          description: Why the call failed, as plain text. The LLM is told, and can try again.
+          type: string
     ResendWebhookDeliveriesRequest:
       description: Exactly one of `delivery` and `since` is set.
       type: object
@@ -13000,6 +13272,9 @@ components:
           description: |-
             Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
             date. Default: true.
+          type: boolean
+        research:
+          description: "Whether Ask uses research mode. It has no effect on searches. Default: false."
           type: boolean
     RetryDeadLetterRequest:
       type: object
@@ -14167,6 +14442,10 @@ components:
           description: Maximum size of one document or file, in bytes.
           type: string
           format: int64
+        llmTokensPerDay:
+          description: Input and output tokens of answers per UTC day. 0 means no limit, which is the default of every tier.
+          type: string
+          format: int64
     TenantMove:
       description: A move of a tenant between nodes.
       type: object
@@ -14205,6 +14484,45 @@ components:
         - TENANT_STATE_SUSPENDED
         - TENANT_STATE_DELETED
         - TENANT_STATE_PURGING
+    TestAnswersRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        retrieval:
+          $ref: "#/components/schemas/RetrievalConfig"
+          description: Overrides the retrieval settings for this run. Its field research selects the mode.
+        label:
+          description: A human-readable label for the run.
+          type: string
+          maxLength: 100
+        questions:
+          description: Asks these questions instead of the knowledge base's. Such a run is not recorded.
+          type: array
+          items:
+            $ref: "#/components/schemas/TestQuestion"
+          maxItems: 200
+    TestAnswersResponse:
+      description: At most one of `result` and `run` is set.
+      type: object
+      properties:
+        result:
+          $ref: "#/components/schemas/TestResult"
+          description: The result of the next question.
+        run:
+          $ref: "#/components/schemas/TestRun"
+        query:
+          description: "With result only: the question."
+          type: string
+        text:
+          description: "With result only: the answer in Markdown. It is not stored."
+          type: string
     TestQuestion:
       description: A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
       type: object
@@ -14243,6 +14561,9 @@ components:
           description: Rank of the first relevant hit, starting at 1. 0 if there was none.
           type: integer
           format: int32
+        answer:
+          $ref: "#/components/schemas/AnswerScore"
+          description: Set if the run tested answers.
     TestRun:
       description: The results of evaluating the test questions at one revision with one set of retrieval settings.
       type: object
@@ -14309,6 +14630,9 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/TestResult"
+        answers:
+          $ref: "#/components/schemas/AnswerScore"
+          description: Set if the run tested answers. Its ranks are then those of the passages that the LLM was given.
     TestWebhookRequest:
       type: object
       required:
@@ -14391,6 +14715,9 @@ components:
           format: int32
           minimum: 0
           maximum: 1000000
+        research:
+          description: Allows research mode in Ask, which uses several times the LLM tokens of a default answer.
+          type: boolean
     Turn:
       description: "One turn of a conversation: a question and its answer."
       type: object

@@ -192,6 +192,10 @@ func (ev evaluation) decideRecordRun(m *nodev1.KnowledgeBaseCall) (decision, err
 	results := make([]kb.TestResult, len(run.GetResults()))
 	for i, result := range run.GetResults() {
 		results[i] = kb.TestResult{Question: result.GetQuestionId(), Rank: int(result.GetRank())}
+		if a := result.GetAnswer(); a != nil {
+			results[i].Answer = &kb.AnswerScore{PhrasesExpected: a.GetPhrasesExpected(), PhrasesPresent: a.GetPhrasesPresent(),
+				DocumentsExpected: a.GetDocumentsExpected(), DocumentsCited: a.GetDocumentsCited(), Tokens: a.GetTokens()}
+		}
 	}
 	events, err := ev.kb.Evaluation.RecordTestRun(kb.TestRun{Label: r.GetRequest().GetLabel(), Revision: run.GetRevision(), Retrieval: wire.RetrievalOf(run.GetRetrieval()).WithoutNewDefaults(),
 		Model: run.GetModel(), QuestionsHash: run.GetQuestionsHash(), Score: quality.Score(results), Fallbacks: int(run.GetFallbackCount()),
@@ -234,7 +238,7 @@ func (ev evaluation) getRun(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 func testRunReply(run kb.TestRunMark, results []kb.TestResult) *nodev1.KnowledgeBaseReply {
 	out := testRunProto(run)
 	for _, r := range results {
-		out.Results = append(out.Results, &granaryv1.TestResult{QuestionId: r.Question, Rank: int32(r.Rank)})
+		out.Results = append(out.Results, &granaryv1.TestResult{QuestionId: r.Question, Rank: int32(r.Rank), Answer: answerScoreProto(r.Answer)})
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TestRun{TestRun: out}}
 }
@@ -243,7 +247,15 @@ func testRunProto(r kb.TestRunMark) *granaryv1.TestRun {
 	return &granaryv1.TestRun{Number: int32(r.Number), Label: r.Label, CreateTime: wire.Timestamp(r.At), Revision: r.Revision,
 		Retrieval: wire.ConfigProto(settings.Config{Retrieval: r.Retrieval}).GetRetrieval(), Model: r.Model, QuestionsHash: r.QuestionsHash,
 		QuestionCount: int32(r.Score.Questions), HitRate: r.Score.HitRate, FirstHitRate: r.Score.FirstHitRate, MeanRank: r.Score.MeanRank,
-		MeanReciprocalRank: r.Score.MeanReciprocalRank, FallbackCount: int32(r.Fallbacks), Unsettled: r.Unsettled}
+		MeanReciprocalRank: r.Score.MeanReciprocalRank, FallbackCount: int32(r.Fallbacks), Unsettled: r.Unsettled, Answers: answerScoreProto(r.Score.Answers)}
+}
+
+func answerScoreProto(a *kb.AnswerScore) *granaryv1.AnswerScore {
+	if a == nil {
+		return nil
+	}
+	return &granaryv1.AnswerScore{PhrasesExpected: a.PhrasesExpected, PhrasesPresent: a.PhrasesPresent,
+		DocumentsExpected: a.DocumentsExpected, DocumentsCited: a.DocumentsCited, Tokens: a.Tokens}
 }
 
 func feedbackProto(kbID string, f *kb.FeedbackGiven, e journal.Event) *granaryv1.Feedback {

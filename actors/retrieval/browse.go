@@ -76,7 +76,8 @@ func (b *Browser) Suggest(r *granaryv1.SuggestRequest, f *filter.Filter) (*grana
 // ParseFacets validates a request for facets. The error is a *kb.Error.
 func ParseFacets(m *nodev1.ListFacets, h *nodev1.Header) (q search.FacetQuery, err error) {
 	r := m.GetRequest()
-	q = search.FacetQuery{MaxValues: int(cmp.Or(r.GetMaxValues(), defaultFacetValues)), ValuePrefix: r.GetValuePrefix()}
+	q = search.FacetQuery{MaxValues: int(cmp.Or(r.GetMaxValues(), defaultFacetValues)), ValuePrefix: r.GetValuePrefix(),
+		Words: r.GetWords(), MaxDocuments: int(r.GetMaxDocuments())}
 	for i, name := range r.GetFields() {
 		field, ok := search.ParseFacetField(name)
 		if !ok {
@@ -101,6 +102,10 @@ func (b *Browser) Facets(q search.FacetQuery) (*granaryv1.ListFacetsResponse, er
 		return nil, err
 	}
 	out := &granaryv1.ListFacetsResponse{Revision: b.target.Revision, DocumentCount: int32(counted.Documents), MoreFields: counted.MoreFields}
+	for _, d := range counted.Listed {
+		out.Documents = append(out.Documents, &granaryv1.CountedDocument{Document: wire.DocumentName(b.target.KB, d.ID), DisplayName: d.Name,
+			Title: d.Title, Version: d.Version, DocumentTime: wire.Timestamp(d.Date)})
+	}
 	for _, f := range counted.Facets {
 		facet := &granaryv1.Facet{Field: f.Field.String(), DocumentCount: int32(f.Documents), ValueCount: int32(f.Distinct)}
 		for _, typ := range f.Types {

@@ -19,7 +19,7 @@ type base struct {
 	grain.Core
 	cfg      *Config
 	tenant   *tenant.Tenant
-	counters []journal.Counter // as loaded; the parts initialize themselves from these
+	counters []journal.Counter // as loaded, except for LLM tokens; the parts initialize themselves from these
 }
 
 // tenantGrain is the virtual actor of one tenant. Its parts are allocated on first use, which keeps an

@@ -87,6 +87,7 @@ var operations = []operation{
 	define(kindRead, (*tenantGrain).getUsage),
 	define(kindRead, onPart((*tenantGrain).ensureStorage, (*storageLedger).check)),
 	define(kindLeasedWrite, onPart((*tenantGrain).ensurePermits, (*permitLedger).lease)),
+	define(kindLeasedWrite, (*tenantGrain).chargeLLMTokens),
 
 	// Webhooks.
 	define(kindRead, query((*tenantGrain).getWebhook)),

@@ -33,6 +33,9 @@ const (
 // itemizes only those that the caller may view.
 func (g *tenantGrain) getUsage(c grain.Call, h *nodev1.Header, _ *nodev1.TenantCall_GetUsage) {
 	limits, rates := g.tenant.Limits(), g.ensureRates().quotas()
+	if q := g.llmQuota(); q.GetUsed() > 0 || limits.LLMTokensPerDay > 0 {
+		rates = append(rates, q)
+	}
 	permits := g.ensurePermits().quota()
 	entries := g.viewable(h)
 	known := make(map[string]tenant.Allotment)

@@ -10,7 +10,8 @@ import (
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"granary.dev/granary/gateway/inprocess"
-	"granary.dev/granary/gateway/mcp/tools"
+	"granary.dev/granary/gateway/mcp/toolserver"
+	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -39,13 +40,14 @@ type adapter struct {
 // Adapter serves /mcp, /mcp/ID and what clients read to log in.
 func Adapter(cfg Config) inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "mcp", Routes: func(api *connect.Client) map[string]http.Handler {
-		t := tools.Config{KnowledgeBases: granaryv1connect.NewKnowledgeBaseServiceClient(api), Documents: granaryv1connect.NewDocumentServiceClient(api),
-			Searches: granaryv1connect.NewSearchServiceClient(api), Version: cfg.Version, Logger: cfg.Logger}
+		documents := granaryv1connect.NewDocumentServiceClient(api)
+		t := toolserver.Config{Version: cfg.Version, Logger: cfg.Logger, Tools: tools.Set{Documents: documents, Texts: documents,
+			KnowledgeBases: granaryv1connect.NewKnowledgeBaseServiceClient(api), Searches: granaryv1connect.NewSearchServiceClient(api)}}
 		routes := map[string]http.Handler{"GET /.well-known/oauth-protected-resource": http.HandlerFunc(cfg.metadata),
 			"GET /.well-known/oauth-protected-resource/mcp": http.HandlerFunc(cfg.metadata), "GET /.well-known/oauth-protected-resource/mcp/{kb}": http.HandlerFunc(cfg.metadata)}
 		for path, one := range map[string]bool{"/mcp": false, "/mcp/{kb}": true} {
 			server := sync.OnceValue(func() *sdk.Server { // its schemas are over half of the gateway's startup time
-				s := tools.NewServer(t, one)
+				s := toolserver.New(t, one)
 				s.AddReceivingMiddleware(traced)
 				return s
 			})

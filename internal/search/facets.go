@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/text/collate"
 	"golang.org/x/text/language"
@@ -26,18 +27,28 @@ func ParseFacetField(name string) (filter.Field, bool) {
 
 // FacetQuery says which documents to count, and by what.
 type FacetQuery struct {
-	Fields      []filter.Field // none: type, language and the most frequent metadata keys
-	Filter      *filter.Filter // must not refer to pages
-	Among       []string       // document ids; nil: all documents
-	MaxValues   int            // per field; positive
-	ValuePrefix string         // ignores case
+	Fields       []filter.Field // none: type, language and the most frequent metadata keys
+	Filter       *filter.Filter // must not refer to pages
+	Among        []string       // document ids; nil: all documents
+	MaxValues    int            // per field; positive
+	ValuePrefix  string         // ignores case
+	Words        string         // that a document must all contain
+	MaxDocuments int            // how many to list
 }
 
 // FacetResult is the result of [View.Facets].
 type FacetResult struct {
 	Facets     []Facet
-	Documents  int  // how many were counted
-	MoreFields bool // the query named no fields, and some were left out
+	Documents  int              // how many were counted
+	MoreFields bool             // the query named no fields, and some were left out
+	Listed     []ListedDocument // the newest first, then those without a date
+}
+
+// ListedDocument is one of the documents that were counted.
+type ListedDocument struct {
+	ID, Name, Title string
+	Version         int64
+	Date            time.Time // its own; zero: none
 }
 
 // Facet has the most frequent values of one field.
@@ -57,6 +68,7 @@ type FacetValue struct {
 
 // selection is the part of one segment that a facet query counts.
 type selection struct {
+	seg     *Segment
 	columns columns
 	docs    bitmap
 }
@@ -64,16 +76,26 @@ type selection struct {
 // Facets counts the live documents of the view by the values of fields.
 func (v *View) Facets(q FacetQuery) (out FacetResult) {
 	var selections []selection
+	var words []wordTerm
+	if q.Words != "" {
+		words = v.lookUp(withPlurals(phraseWords(q.Words, v.languages)))
+	}
 	for i := range v.segs {
 		s := &v.segs[i]
 		docs := s.selectDocuments(q.Filter)
 		if q.Among != nil {
 			docs = s.seg.selectByID(docs, q.Among)
 		}
+		if q.Words != "" {
+			docs = s.selectByWords(i, docs, words)
+		}
 		if n := docs.count(); n > 0 {
 			out.Documents += n
-			selections = append(selections, selection{s.seg.columns(), docs})
+			selections = append(selections, selection{s.seg, s.seg.columns(), docs})
 		}
+	}
+	if q.MaxDocuments > 0 {
+		out.Listed = newestDocuments(selections, q.MaxDocuments)
 	}
 	if len(q.Fields) == 0 {
 		q.Fields, out.MoreFields = frequentFields(selections)
@@ -96,6 +118,48 @@ func (s *Segment) selectByID(candidates bitmap, ids []string) bitmap {
 		}
 	}
 	return out
+}
+
+// withPlurals adds each word with and without a final s. A text that is too short to tell its language is not stemmed.
+func withPlurals(words []analysis.QueryTerm) []analysis.QueryTerm {
+	for i, w := range words {
+		if singular := strings.TrimSuffix(w.Word, "s"); w.Stem && len(singular) > 3 {
+			words[i].Forms = slices.Concat(w.Forms, []analysis.Form{{Term: singular}, {Term: singular + "s"}})
+		}
+	}
+	return words
+}
+
+// selectByWords returns the candidates of segment i that have each word in some chunk, and none if there are no words.
+func (s *segView) selectByWords(i int, candidates bitmap, words []wordTerm) (out bitmap) {
+	for w := range words {
+		out = newBitmap(len(s.seg.docs))
+		chunks := s.withAll(i, words[w:w+1])
+		for c, ok := chunks.next(0); ok; c, ok = chunks.next(c + 1) {
+			if doc := s.seg.docOf(c); candidates.has(doc) {
+				out.set(doc)
+			}
+		}
+		candidates = out
+	}
+	return out
+}
+
+func newestDocuments(selections []selection, limit int) []ListedDocument {
+	top := topk.New(limit, func(a, b ListedDocument) int {
+		return cmp.Or(b.Date.Compare(a.Date), strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+	})
+	for _, s := range selections {
+		for doc, ok := s.docs.next(0); ok; doc, ok = s.docs.next(doc + 1) {
+			desc := s.seg.descs[doc].Load()
+			d := ListedDocument{ID: s.seg.docs[doc].id, Name: desc.name, Title: s.seg.docs[doc].title, Version: desc.version}
+			if desc.date != 0 {
+				d.Date = time.Unix(0, desc.date)
+			}
+			top.Add(d)
+		}
+	}
+	return top.Sorted()
 }
 
 // frequentFields returns type, language and the metadata keys that most selected documents have.

@@ -73,7 +73,7 @@ func RetrievalOf(r *granaryv1.RetrievalConfig) settings.RetrievalConfig {
 		KeywordWeight: r.KeywordWeight, Fusion: enum[granaryv1.Fusion, settings.Fusion](r.Fusion), MinScore: r.MinScore,
 		Candidates: ConvertInt[int32, int](r.Candidates), Rerank: r.Rerank, Diversity: r.Diversity, TypoTolerance: r.TypoTolerance, Synonyms: r.Synonyms,
 		MaxPerDocument: ConvertInt[int32, int](r.MaxPerDocument), RecencyWeight: r.RecencyWeight, RecencyHalfLifeDays: ConvertInt[int32, int](r.RecencyHalfLifeDays),
-		DateKey: r.DateKey, PreferLatest: r.PreferLatest}
+		DateKey: r.DateKey, PreferLatest: r.PreferLatest, Research: r.Research}
 }
 
 // ConfigOf converts a configuration from its API form.
@@ -101,7 +101,7 @@ func ConfigProto(c settings.Config) *granaryv1.Config {
 			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity,
 			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms,
 			MaxPerDocument: ConvertInt[int, int32](c.Retrieval.MaxPerDocument), RecencyWeight: c.Retrieval.RecencyWeight,
-			RecencyHalfLifeDays: ConvertInt[int, int32](c.Retrieval.RecencyHalfLifeDays), DateKey: c.Retrieval.DateKey, PreferLatest: c.Retrieval.PreferLatest},
+			RecencyHalfLifeDays: ConvertInt[int, int32](c.Retrieval.RecencyHalfLifeDays), DateKey: c.Retrieval.DateKey, PreferLatest: c.Retrieval.PreferLatest, Research: c.Retrieval.Research},
 	}
 }
 
@@ -118,7 +118,7 @@ func EffectiveProto(e settings.Effective, own, tenant int64) *granaryv1.Effectiv
 		Retrieval: settings.RetrievalConfig{Mode: &e.Mode, TopN: &e.TopN, KeywordWeight: &e.KeywordWeight, Fusion: &e.Fusion,
 			MinScore: &e.MinScore, Candidates: &e.Candidates, Rerank: &e.Rerank, Diversity: &e.Diversity,
 			TypoTolerance: &e.TypoTolerance, Synonyms: &e.Synonyms, MaxPerDocument: &e.MaxPerDocument, RecencyWeight: &e.RecencyWeight,
-			RecencyHalfLifeDays: &e.RecencyHalfLifeDays, DateKey: &e.DateKey, PreferLatest: &e.PreferLatest},
+			RecencyHalfLifeDays: &e.RecencyHalfLifeDays, DateKey: &e.DateKey, PreferLatest: &e.PreferLatest, Research: &e.Research},
 	})
 	return out
 }
@@ -126,14 +126,15 @@ func EffectiveProto(e settings.Effective, own, tenant int64) *granaryv1.Effectiv
 // LimitsProto converts limits into their API form.
 func LimitsProto(l settings.Limits) *granaryv1.TenantLimits {
 	return &granaryv1.TenantLimits{ConcurrentProcessing: l.ConcurrentProcessing, DocumentsPerKnowledgeBase: l.DocumentsPerKB,
-		StorageBytes: l.StorageBytes, ApiCallsPerHour: l.APICallsPerHour, VectorOperationsPerMinute: l.VectorOperationsPerMinute, FileBytes: l.FileBytes}
+		StorageBytes: l.StorageBytes, ApiCallsPerHour: l.APICallsPerHour, VectorOperationsPerMinute: l.VectorOperationsPerMinute, FileBytes: l.FileBytes,
+		LlmTokensPerDay: l.LLMTokensPerDay}
 }
 
 // LimitsOf converts limits from their API form.
 func LimitsOf(l *granaryv1.TenantLimits) settings.Limits {
 	return settings.Limits{ConcurrentProcessing: l.GetConcurrentProcessing(), DocumentsPerKB: l.GetDocumentsPerKnowledgeBase(),
 		StorageBytes: l.GetStorageBytes(), APICallsPerHour: l.GetApiCallsPerHour(),
-		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(), FileBytes: l.GetFileBytes()}
+		VectorOperationsPerMinute: l.GetVectorOperationsPerMinute(), FileBytes: l.GetFileBytes(), LLMTokensPerDay: l.GetLlmTokensPerDay()}
 }
 
 // RetentionOf converts a retention policy from its API form.

@@ -25,6 +25,11 @@ class Ask(unittest.TestCase):
                 with kb.ask_stream("And abroad?", history=[turn], retrieval=keywords) as stream:
                     self.assertEqual([s.text for s in stream], ["It lasts twelve weeks. ", "Enjoy it."])
                 self.assertEqual(stream.answer.text, first.text)
+            other = client.create_kb("research-python")
+            other.add(b"Parental leave lasts ten weeks.", name="leave.txt", wait=True)
+            researched = other.ask("How long is parental leave?", research=True)
+            self.assertEqual([step.tool for step in researched.steps], ["query"])
+            self.assertEqual(researched.statements[0].unsupported_figures, ["twelve weeks"])
             with self.assertRaises(errors.NotFound):
                 client.kb("missing").ask("When?")
 

@@ -3,7 +3,7 @@ import type { Granary } from "./client.js";
 import { GranaryError, Unavailable } from "./errors.js";
 import { budgetMs, pauseAfter, sleep } from "./retry.js";
 import { type Hit, hitOf, type KnowledgeBases, targetsOf } from "./search.js";
-import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService } from "./v1.js";
+import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService, type ResearchStep } from "./v1.js";
 
 type Request = MessageInitShape<typeof AskRequestSchema>;
 
@@ -13,6 +13,8 @@ export interface Statement {
   text: string;
   /** The hits that it cites. Without any, the statement may be a hallucination. */
   sources: Hit[];
+  /** Its numbers, dates and quotations that the sources do not support. */
+  unsupportedFigures: string[];
 }
 
 /** An LLM's answer to a question. Pass it in `history` to ask a follow-up. */
@@ -25,6 +27,8 @@ export interface GeneratedAnswer {
   sources: Hit[];
   /** The passages that the LLM was given. */
   hits: Hit[];
+  /** The tool calls, with the option `research` or `steps`. */
+  steps: ResearchStep[];
   /** The outcome, truncation and token usage. Unset until the answer is complete. */
   end?: AnswerEnd;
 }
@@ -66,7 +70,7 @@ export class AnswerStream implements AsyncIterable<Statement> {
         .map((turn) => ({ question: turn.question, answer: "answer" in turn ? turn.answer : turn.text })),
       retrieval: { ...retrieval, ...(topN === undefined ? {} : { topN }) } as NonNullable<typeof retrieval>,
     };
-    this.answer = { question, text: "", statements: [], sources: [], hits: [] };
+    this.answer = { question, text: "", statements: [], sources: [], hits: [], steps: [] };
     this.statements = this.receive(request, signal);
   }
 
@@ -87,11 +91,13 @@ export class AnswerStream implements AsyncIterable<Statement> {
       for await (const { item } of this.messages(request, signal)) {
         if (item.case === "found") {
           this.answer.hits = item.value.hits.map(hitOf);
+        } else if (item.case === "step") {
+          this.answer.steps.push(item.value);
         } else if (item.case === "end") {
           this.answer.end = item.value;
         } else if (item.case === "statement") {
           const sources = item.value.citations.flatMap((citation) => this.answer.hits[citation.hit - 1] ?? []);
-          const statement = { text: item.value.text, sources };
+          const statement = { text: item.value.text, sources, unsupportedFigures: item.value.unsupportedFigures };
           this.answer.text += statement.text;
           this.answer.statements.push(statement);
           this.answer.sources = [...new Set([...this.answer.sources, ...sources])];

@@ -31,6 +31,8 @@ export interface ScopedTokenOptions {
   origins?: string[];
   /** The token's rate limit. Default: 120. */
   callsPerMinute?: number;
+  /** Allows answers in research mode. */
+  research?: boolean;
   /** The lifetime in milliseconds, up to 24 hours. Default: 10 minutes. */
   ttlMs?: number;
 }
@@ -112,10 +114,10 @@ export class Granary {
    * knowledge bases, ask, give feedback and open the documents that it finds.
    */
   async scopedToken(kbs: string | string[], options: ScopedTokenOptions = {}): Promise<string> {
-    checkKeys(options, ["user", "groups", "filter", "origins", "callsPerMinute", "ttlMs"]);
-    const { user = "", groups = [], filter = "", origins = [], callsPerMinute = 0, ttlMs } = options;
+    checkKeys(options, ["user", "groups", "filter", "origins", "callsPerMinute", "research", "ttlMs"]);
+    const { user = "", groups = [], filter = "", origins = [], callsPerMinute = 0, research = false, ttlMs } = options;
     const created = await this.service(AccessService).createScopedToken({
-      scope: { knowledgeBases: [kbs].flat(), user, groups, filter, allowedOrigins: origins, callsPerMinute },
+      scope: { knowledgeBases: [kbs].flat(), user, groups, filter, allowedOrigins: origins, callsPerMinute, research },
       ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
     });
     return created.token;

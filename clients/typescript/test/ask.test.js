@@ -27,6 +27,11 @@ test("answers cite hits and continue conversations", async () => {
     }
     assert.deepEqual([stream.answer.text, stream.answer.end], ["It lasts twelve weeks. ", undefined]);
   }
+  const other = await granary.createKb("research-typescript");
+  await other.add(new File(["Parental leave lasts ten weeks."], "leave.txt"), { wait: true });
+  const researched = await other.ask("How long is parental leave?", { research: true });
+  assert.equal(researched.steps[0].tool, "query");
+  assert.deepEqual(researched.statements[0].unsupportedFigures, ["twelve weeks"]);
   await assert.rejects(granary.kb("missing").ask("When?"), NotFound);
   await assert.rejects(kb.ask("When?", { signal: AbortSignal.abort() }));
 });

@@ -13,7 +13,8 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/gateway/mcp/tools"
+	"granary.dev/granary/gateway/mcp/toolserver"
+	"granary.dev/granary/gateway/tools"
 )
 
 func newMCPCmd(a *cmdutil.App) *cobra.Command {
@@ -32,7 +33,7 @@ themselves. With KB, access is limited to that knowledge base.`,
 		if len(args) > 0 {
 			scope.KnowledgeBase = resource.KBID(args[0])
 		}
-		server := tools.NewServer(tools.Config{KnowledgeBases: s.KBs, Documents: s.Docs, Searches: s.Search,
+		server := toolserver.New(toolserver.Config{Tools: tools.Set{KnowledgeBases: s.KBs, Documents: s.Docs, Texts: s.Docs, Searches: s.Search},
 			Version: readVersion(a.Env.BuildInfo).Version, Explain: func(ctx context.Context, err error) string { return explainToModel(ctx, s, err) }}, scope.KnowledgeBase != "")
 		err := server.Run(tools.Within(ctx, scope), &mcp.IOTransport{Reader: io.NopCloser(a.Env.Stdin), Writer: nopCloser{a.Env.Stdout}})
 		if ctx.Err() != nil || errors.Is(err, io.EOF) {

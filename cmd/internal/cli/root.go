@@ -48,6 +48,7 @@ binary is both the server and its command-line client.`,
 	root.AddCommand(a.Env.ExtraCommands...)
 	// These subcommands belong to another package than their parent.
 	attach(root, "kb", search.NewCompareCmd(a))
+	attach(root, "kb", search.NewTestAnswersCmd(a))
 	attach(root, "doc", kb.NewDocRestoreCmd(a), access.NewExplainAccessCmd(a))
 	attach(root, "token", access.NewScopedTokenCmd(a))
 	arrange(root)

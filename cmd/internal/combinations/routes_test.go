@@ -34,6 +34,7 @@ var routes = []route{
 	{name: "suggestions", sampled: true, path: rpc + "SearchService/Suggest", body: `{"knowledgeBase": "{kb}", "query": "qx"}`, neverHasText: true},
 	{name: "answer", sampled: true, path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "dossier"}`},
 	{name: "follow-up", path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "And then?", "previousAnswerId": "{answer}"}`},
+	{name: "stored answer", path: rpc + "AskService/GetAnswer", body: `{"answerId": "{answer}"}`},
 	{name: "list", sampled: true, path: rpc + "DocumentService/ListDocuments", body: `{"parent": "knowledgeBases/{kb}"}`, neverHasText: true},
 	{name: "feedback", path: rpc + "SearchService/ListFeedback", body: `{"knowledgeBase": "{kb}"}`},
 	{name: "export", path: rpc + "ArchiveService/ExportKnowledgeBase", body: `{"name": "knowledgeBases/{kb}", "compression": "COMPRESSION_NONE"}`},
@@ -45,6 +46,7 @@ var routes = []route{
 	{name: "text", path: rpc + "DocumentService/GetDocumentText", body: `{"name": "{doc}", "version": {version}}`},
 	{name: "download", path: rpc + "DocumentService/DownloadDocument", body: `{"name": "{doc}", "version": {version}}`},
 	{name: "chunks", path: rpc + "DocumentService/ListChunks", body: `{"parent": "{doc}"}`},
+	{name: "research", sampled: true, path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "Open {id}!", "research": true, ` + keyword + `}`},
 	{name: "MCP fetch", sampled: true, path: "/mcp", body: `{"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": "fetch", "arguments": {"id": "{kb}/{id}"}}}`},
 	{name: "OpenAI content", sampled: true, path: "/v1/vector_stores/vs_{kb}/files/{id}/content"},
 }

@@ -78,6 +78,9 @@ func startServer(t *testing.T, store string) *server {
 
 var passagePattern = regexp.MustCompile(`dossier (` + markerPattern.String() + `)`)
 
+// openPattern matches the question of the route "research", and the document that the LLM then reads.
+var openPattern = regexp.MustCompile(`Open (\S+)!`)
+
 // answer is an LLM that records its prompt, and repeats the marker of each passage with a citation.
 func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
 	s.mu.Lock()
@@ -88,6 +91,11 @@ func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Req
 		return
 	}
 	answertest.Begin(w)
+	if id := openPattern.FindStringSubmatch(q.Prompt()); id != nil && q.Tools != nil && len(q.Messages) == 2 {
+		answertest.ToolCall(w, 0, "read", fmt.Sprintf(`{"id": %q}`, id[1]))
+		answertest.ToolCall(w, 1, "grep", `{"pattern": "dossier"}`)
+		answertest.ToolCall(w, 2, "list_documents", `{"words": "dossier"}`)
+	}
 	for i, passage := range passagePattern.FindAllStringSubmatch(q.Prompt(), -1) {
 		answertest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
 	}
@@ -185,7 +193,7 @@ func (w *world) enter(kb string) {
 	for _, r := range w.readers {
 		if r.role == "" {
 			res, err := w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{Ttl: durationpb.New(time.Hour),
-				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{kb}, User: r.user, Groups: r.groups, Filter: r.filter, CallsPerMinute: 1_000_000}})
+				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{kb}, User: r.user, Groups: r.groups, Filter: r.filter, Research: true, CallsPerMinute: 1_000_000}})
 			w.check(nil, err)
 			r.token = res.GetToken()
 		}

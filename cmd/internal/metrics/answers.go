@@ -26,7 +26,7 @@ func newAnswers() *Answers {
 			Help:    "LLM latency per RAG answer: cited (at least one citation), uncited, not_found (no answer in the hits), failed.",
 			Buckets: []float64{.25, .5, 1, 2.5, 5, 10, 25, 60, 120, 300}}, []string{"outcome"}),
 		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_answer_tokens_total",
-			Help: "LLM tokens as reported by the provider: input, output."}, []string{"kind"}),
+			Help: "LLM tokens as reported by the provider, or else estimated: input, output."}, []string{"kind"}),
 	}
 	for _, outcome := range []string{AnswerCited, AnswerUncited, AnswerNotFound, AnswerFailed} {
 		a.seconds.WithLabelValues(outcome)
@@ -40,13 +40,12 @@ func (a *Answers) collectors() []prometheus.Collector {
 }
 
 // Ended counts a question.
-func (a *Answers) Ended(outcome string, took time.Duration, input, output int) {
+func (a *Answers) Ended(outcome string, took time.Duration) {
 	a.seconds.WithLabelValues(outcome).Observe(took.Seconds())
-	a.AddTokens(input, output)
 }
 
-// AddTokens counts the tokens of one call of the model.
-func (a *Answers) AddTokens(input, output int) {
+// AddTokens counts the tokens of calls of the model.
+func (a *Answers) AddTokens(input, output int64) {
 	a.tokens.WithLabelValues("input").Add(float64(max(input, 0)))
 	a.tokens.WithLabelValues("output").Add(float64(max(output, 0)))
 }

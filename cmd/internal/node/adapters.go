@@ -34,6 +34,8 @@ func repeatable(m proto.Message) bool {
 	switch m := m.(type) {
 	case *nodev1.TenantCall:
 		switch m.GetOperation().(type) {
+		case *nodev1.TenantCall_ChargeLlmTokens:
+			return m.GetChargeLlmTokens().GetTokens() == 0
 		case *nodev1.TenantCall_UpdateConfig, *nodev1.TenantCall_CreateWorkspace, *nodev1.TenantCall_CreateTenant, *nodev1.TenantCall_UpdateTenant,
 			*nodev1.TenantCall_SuspendTenant, *nodev1.TenantCall_ResumeTenant, *nodev1.TenantCall_DeleteTenant, *nodev1.TenantCall_UndeleteTenant,
 			*nodev1.TenantCall_ImportSettings, *nodev1.TenantCall_AddFile, *nodev1.TenantCall_DeleteFile:

@@ -3,20 +3,14 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
-	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
-	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/cmd/internal/answerer"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/service"
-	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // AnswersConfig names the language model that writes answers.
@@ -41,6 +35,10 @@ type AnswersConfig struct {
 	Rewrite string `yaml:"rewrite"`
 	// RewriteTimeout is how long the model may take for that before the rules take over. Default 5s.
 	RewriteTimeout time.Duration `yaml:"rewrite_timeout"`
+	// The limits of research mode for one question. Defaults 12, 100,000 and 2m.
+	ResearchSteps   int           `yaml:"research_steps"`
+	ResearchTokens  int           `yaml:"research_tokens"`
+	ResearchTimeout time.Duration `yaml:"research_timeout"`
 	// Concurrency is how many answers this node has written at a time, PerTenant how many of them one
 	// tenant may have. Defaults 16 and 4.
 	Concurrency int `yaml:"concurrency"`
@@ -64,6 +62,9 @@ func (c *Completed) defaultAnswers() {
 	a.MaxPromptBytes = cmp.Or(a.MaxPromptBytes, answer.DefaultMaxPrompt(answer.Provider(a.Provider)))
 	a.Rewrite = cmp.Or(a.Rewrite, rewriteByModel)
 	a.RewriteTimeout = cmp.Or(a.RewriteTimeout, answer.DefaultRewriteTimeout)
+	a.ResearchSteps = cmp.Or(a.ResearchSteps, answer.DefaultResearchSteps)
+	a.ResearchTokens = cmp.Or(a.ResearchTokens, answer.DefaultResearchTokens)
+	a.ResearchTimeout = cmp.Or(a.ResearchTimeout, answer.DefaultResearchTimeout)
 	a.Concurrency = cmp.Or(a.Concurrency, 16)
 	a.PerTenant = cmp.Or(a.PerTenant, 4)
 }
@@ -99,7 +100,8 @@ func (c *Completed) answerer() answer.Config {
 	a := c.Answers
 	return answer.Config{Provider: answer.Provider(a.Provider), BaseURL: a.URL, Model: a.Model, APIKey: service.Secret(c.answerKey),
 		Timeout: a.Timeout, IdleTimeout: a.IdleTimeout, MaxTokens: a.MaxTokens, MaxPrompt: a.MaxPromptBytes,
-		RulesOnly: a.Rewrite == rewriteByRules, RewriteTimeout: a.RewriteTimeout}
+		RulesOnly: a.Rewrite == rewriteByRules, RewriteTimeout: a.RewriteTimeout,
+		ResearchSteps: a.ResearchSteps, ResearchTokens: a.ResearchTokens, ResearchTimeout: a.ResearchTimeout}
 }
 
 // numbers are those of the breaker for answers: what is set there wins.
@@ -120,82 +122,5 @@ func (n *Node) newAnswers() (search.Answerer, error) {
 		return nil, err
 	}
 	n.push("language model", func(context.Context) error { w.Close(); return nil })
-	return answers{w, n.metrics.Answers, n.log}, nil
-}
-
-// answers lets the gateway ask the model.
-type answers struct {
-	writer *answer.Writer
-	count  *metrics.Answers
-	log    *slog.Logger
-}
-
-func questionOf(req *v1.AskRequest) answer.Question {
-	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens()), Today: time.Now()}
-	for _, t := range req.GetHistory() {
-		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
-	}
-	return q
-}
-
-// Plan implements search.Answerer.
-func (a answers) Plan(ctx context.Context, req *v1.AskRequest) search.QueryPlan {
-	plan := a.writer.Plan(ctx, questionOf(req))
-	a.count.AddTokens(plan.Input, plan.Output)
-	return search.QueryPlan{Queries: plan.Queries, InputTokens: int64(plan.Input), OutputTokens: int64(plan.Output)}
-}
-
-// Answer implements search.Answerer.
-func (a answers) Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit, tell func(string, []int) error) (*v1.AnswerEnd, error) {
-	q := questionOf(req)
-	for _, h := range hits {
-		title := append([]string{cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl())}, h.GetHeadings()...)
-		p := answer.Passage{Title: strings.Join(title, " › "), Text: h.GetText(), URL: h.GetSourceUrl()}
-		if h.GetDocumentTime() != nil {
-			p.Date = h.GetDocumentTime().AsTime()
-		}
-		q.Passages = append(q.Passages, p)
-	}
-	began := time.Now()
-	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return tell(s.Text, s.Passages) })
-	if err != nil {
-		if failed, ok := errors.AsType[*pipeline.Error](err); ok {
-			a.count.Ended(metrics.AnswerFailed, time.Since(began), 0, 0)
-			a.log.WarnContext(ctx, "failed to generate an answer", "error", failed)
-		}
-		return nil, answerError(err)
-	}
-	out := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED, CutShort: end.Truncated, Model: end.Model,
-		InputTokens: int64(end.Input), OutputTokens: int64(end.Output)}
-	outcome := metrics.AnswerCited
-	switch {
-	case end.Refused || end.Cited+end.Uncited == 0:
-		outcome = metrics.AnswerNotFound
-		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "The retrieved passages do not answer the question."
-	case end.Cited == 0:
-		outcome = metrics.AnswerUncited
-		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The answer cites no sources and may be hallucinated."
-	}
-	a.count.Ended(outcome, time.Since(began), end.Input, end.Output)
-	return out, nil
-}
-
-// answerError is what a caller is told of a model that failed, or was not asked.
-func answerError(err error) error {
-	if refused, ok := errors.AsType[*breaker.Error](err); ok {
-		if refused.Reason == breaker.ReasonFull {
-			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
-		}
-		return kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
-			With("cause", refused.Reason).After(max(time.Until(refused.RetryAt), time.Second))
-	}
-	failed, ok := errors.AsType[*pipeline.Error](err)
-	if !ok {
-		return err
-	}
-	out := kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "%s", failed.Message).With("cause", failed.Reason)
-	if after, asked := service.RetryAfter(err); asked {
-		out = out.After(after)
-	}
-	return out
+	return answerer.New(w, n.metrics.Answers, n.log), nil
 }

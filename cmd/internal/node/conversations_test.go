@@ -147,6 +147,7 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 	if out := got[0].Output; len(out[0].Results) != 0 || out[1].Content[0].Text != "No relevant passages were found." {
 		t.Errorf("with a filter that matches nothing: %+v", out)
 	}
+	whole.Output[1].Content[0].Text += "\n\nThe knowledge base none could not be searched."
 	if _, got = respond(t, s, strings.Replace(fields, `"vs_handbook"`, `"vs_none","vs_handbook"`, 1)); !reflect.DeepEqual(got[0].Output[1].Content, whole.Output[1].Content) {
 		t.Errorf("with a second store that is missing: %+v", got)
 	}

@@ -223,6 +223,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"Ask": one(func(m *matrix) proto.Message {
 		return &granaryv1.AskRequest{KnowledgeBase: m.name(), Question: "What is planned?"}
 	}),
+	"GetAnswer":               one(func(*matrix) proto.Message { return &granaryv1.GetAnswerRequest{AnswerId: "none"} }),
+	"DeleteAnswer":            one(func(*matrix) proto.Message { return &granaryv1.DeleteAnswerRequest{AnswerId: "none"} }),
+	"TestAnswers":             one(func(m *matrix) proto.Message { return &granaryv1.TestAnswersRequest{KnowledgeBase: m.kb} }),
 	"GetAnalytics":            one(func(m *matrix) proto.Message { return &granaryv1.GetAnalyticsRequest{KnowledgeBase: m.kb} }),
 	"ListUnansweredQuestions": one(func(m *matrix) proto.Message { return &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: m.kb} }),
 	"ListTestQuestions":       one(func(m *matrix) proto.Message { return &granaryv1.ListTestQuestionsRequest{KnowledgeBase: m.kb} }),

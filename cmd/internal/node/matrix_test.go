@@ -377,6 +377,9 @@ func (m *matrix) owners() {
 	m.Helper()
 	for _, rpc := range everyRPC() {
 		a := m.tryAsOwner(rpc)
+		if strings.HasSuffix(string(rpc.Name()), "Answer") && strings.Contains(a.text, "ANSWER_NOT_FOUND") {
+			continue // stored answers belong to one caller, see package answerer
+		}
 		if rpc.Name() == "RetryDeadLetter" && strings.Contains(a.text, "DEAD_LETTER_NOT_FOUND") {
 			continue // it was let in, and the document that it names is well
 		}

@@ -252,6 +252,8 @@ func writeVariants(w *world) []proto.Message {
 		twin(&granaryv1.DocumentSpec{OnDuplicate: granaryv1.OnDuplicate_ON_DUPLICATE_FAIL}),
 		twin(&granaryv1.DocumentSpec{Access: &granaryv1.AccessRule{Id: "board"}}),
 		twin(&granaryv1.DocumentSpec{Access: rulesThatHide[1]}),
+		&granaryv1.ListFacetsRequest{KnowledgeBase: w.kb, Words: secretWord, MaxDocuments: 100},
+		&granaryv1.AskRequest{KnowledgeBase: w.kb, Question: "Which documents mention " + secretWord + "?"},
 		&granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Rating: 2, Document: "doc1"}},
 		&granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Document: "doc1"}},
 		&granaryv1.BatchDeleteDocumentsRequest{Parent: w.kb, Names: []string{w.name() + "/documents/doc3"}},

@@ -63,6 +63,8 @@ func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
 		switch {
 		case permissionOf(rpc).GetScope() == granaryv1.PermissionScope_PERMISSION_SCOPE_CLUSTER:
 			want = connect.CodeUnauthenticated
+		case rpc.Name() == "GetAnswer", rpc.Name() == "DeleteAnswer":
+			want = connect.CodeNotFound
 		case slices.Contains(open, string(rpc.Name())):
 			want = 0
 		}

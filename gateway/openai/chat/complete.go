@@ -37,6 +37,8 @@ type choice struct {
 type said struct {
 	Role    string  `json:"role,omitempty"`
 	Content *string `json:"content,omitempty"`
+	// Reasoning has the steps of research, which front ends show above the answer.
+	Reasoning string `json:"reasoning_content,omitempty"`
 }
 
 type usage struct {
@@ -79,13 +81,12 @@ func (s server) complete(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	relay, err := s.api.Ask(ctx, w, ask)
+	relay, err := s.api.Ask(ctx, w, ask, in.ReasoningEffort)
 	if err != nil {
 		wire.Fail(w, err)
 		return
 	}
-	found := relay.First.GetFound()
-	c := reply{relay: relay, text: &text{hits: found.GetHits(), corrections: found.GetCorrections(), links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
+	c := reply{relay: relay, text: &text{links: inprocess.LinksFor(r.Context(), inprocess.BaseURL(s.publicURL, r))},
 		head: completion{ID: "chatcmpl-" + uuid.NewString(), Created: time.Now().Unix(), Model: in.Model}}
 	if in.Stream {
 		c.stream(in.StreamOptions.IncludeUsage)
@@ -102,16 +103,27 @@ type reply struct {
 	sent  int // sources
 }
 
+// read passes on the text of each step and statement.
+func (c *reply) read(step, statement func(string)) (*v1.AnswerEnd, error) {
+	// A description quotes the model. As code, it cannot become a link or an image.
+	if err := c.relay.Steps(func(s *v1.ResearchStep) { step("- `" + strings.ReplaceAll(s.GetDescription(), "`", "'") + "`\n") }); err != nil {
+		return nil, err
+	}
+	found := c.relay.First.GetFound()
+	c.text.hits, c.text.corrections = found.GetHits(), found.GetCorrections()
+	return c.relay.Statements(func(s *v1.AnswerStatement) { statement(c.text.statement(s)) })
+}
+
 // whole writes the answer once it is complete.
 func (c *reply) whole() error {
-	var all strings.Builder
-	end, err := c.relay.Statements(func(s *v1.AnswerStatement) { all.WriteString(c.text.statement(s)) })
+	var steps, all strings.Builder
+	end, err := c.read(func(s string) { steps.WriteString(s) }, func(s string) { all.WriteString(s) })
 	if err != nil {
 		return err
 	}
 	all.WriteString(c.text.end(end))
 	c.head.Object, c.head.Usage, c.head.Sources = "chat.completion", usageOf(end), c.text.sources
-	c.head.Choices = []choice{{Message: &said{"assistant", new(all.String())}, Finish: finishOf(end)}}
+	c.head.Choices = []choice{{Message: &said{"assistant", new(all.String()), steps.String()}, Finish: finishOf(end)}}
 	c.relay.Respond(c.head)
 	return nil
 }
@@ -121,7 +133,7 @@ func (c *reply) stream(withUsage bool) {
 	c.head.Object = "chat.completion.chunk"
 	c.relay.BeginStream()
 	c.sendDelta(said{Role: "assistant", Content: new("")}, nil)
-	end, err := c.relay.Statements(func(s *v1.AnswerStatement) { c.sendText(c.text.statement(s)) })
+	end, err := c.read(func(s string) { c.sendDelta(said{Reasoning: s}, nil) }, c.sendText)
 	if err != nil { // clients raise it
 		e := wire.ErrorOf(err)
 		c.relay.Event("", map[string]any{"error": map[string]any{"message": e.Message, "type": wire.TypeServer, "code": e.Code}})

@@ -18,9 +18,10 @@ type request struct {
 	StreamOptions struct {
 		IncludeUsage bool `json:"include_usage"`
 	} `json:"stream_options"`
-	MaxTokens           int32 `json:"max_tokens"`
-	MaxCompletionTokens int32 `json:"max_completion_tokens"`
-	N                   int   `json:"n"`
+	MaxTokens           int32  `json:"max_tokens"`
+	MaxCompletionTokens int32  `json:"max_completion_tokens"`
+	N                   int    `json:"n"`
+	ReasoningEffort     string `json:"reasoning_effort"`
 	ResponseFormat      struct {
 		Type string `json:"type"`
 	} `json:"response_format"`

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"granary.dev/granary/gateway/inprocess"
@@ -61,6 +60,9 @@ func (t *text) cite(hit int32) int {
 	h := t.hits[hit-1]
 	page := webAddress(h.GetSourceUrl())
 	link := cmp.Or(page, webAddress(t.links.Hit(h)))
+	if h.GetDocument() == "" { // a list of documents
+		link = ""
+	}
 	s := source{Source: sourceName{fmt.Sprintf("%s#%d-%d", h.GetDocument(), h.GetStart(), h.GetEnd()), nameOf(h), link},
 		Document: []string{h.GetText()}, Distances: []float64{h.GetScore()}}
 	p := place{Source: s.Source.ID, Name: s.Source.Name, SourceURL: page, Document: h.GetDocument(), Version: h.GetVersion(),
@@ -86,30 +88,19 @@ func (t *text) statement(s *v1.AnswerStatement) string {
 	if s.GetUncited() {
 		marks = "(no source)"
 	}
-	said := strings.TrimRight(s.GetText(), " \t\r\n")
-	between := " "
-	if endsBlock(said) {
-		between = "\n\n"
-	}
-	begin, end := "", s.GetText()[len(said):]
+	out := conversation.WithMarks(s, marks)
 	if t.joined {
-		begin = " "
+		out = " " + out
 	}
-	t.joined = end == ""
-	return begin + said + between + marks + end
-}
-
-// endsBlock reports whether text ends with a code block, a table or a display formula, which a
-// citation on the same line would break.
-func endsBlock(text string) bool {
-	return slices.ContainsFunc([]string{"```", "|", "$$", `\]`}, func(end string) bool { return strings.HasSuffix(text, end) })
+	t.joined = strings.TrimRight(out, " \t\r\n") == out
+	return out
 }
 
 // end is what comes behind the statements: what there is instead of an answer, and the sources.
 func (t *text) end(e *v1.AnswerEnd) string {
-	out := ""
+	out := conversation.PartialNote(e)
 	if e.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
-		out = e.GetMessage()
+		out = conversation.Escape(e.GetMessage())
 		for i := range t.hits[:min(len(t.hits), nearest)] {
 			t.cite(int32(i + 1))
 		}
@@ -127,7 +118,7 @@ func (t *text) end(e *v1.AnswerEnd) string {
 	out += conversation.SourcesHeading
 	for i, s := range t.sources {
 		p := s.Metadata[0]
-		name := escaped(strings.Join(append([]string{p.Name}, p.Headings...), " › "))
+		name := conversation.Escape(strings.Join(append([]string{p.Name}, p.Headings...), " › "))
 		if p.Page != nil {
 			name += fmt.Sprintf(", page %d", *p.Page+1)
 		}
@@ -151,16 +142,4 @@ func webAddress(s string) string {
 		return ""
 	}
 	return strings.NewReplacer("(", "%28", ")", "%29", " ", "%20", "<", "%3C", ">", "%3E", "\\", "%5C").Replace(u.String())
-}
-
-// escaped is a text that Markdown shows as it is: names are anybody's.
-func escaped(s string) string {
-	var b strings.Builder
-	for _, r := range strings.Join(strings.Fields(s), " ") {
-		if r < 0x80 && strings.ContainsRune("\\`*_{}[]()<>#+!|&~:", r) {
-			b.WriteByte('\\')
-		}
-		b.WriteRune(r)
-	}
-	return b.String()
 }

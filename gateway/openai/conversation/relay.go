@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -64,7 +65,7 @@ type item struct {
 
 // Relay passes one answer on to an HTTP client.
 type Relay struct {
-	// First is the message with the hits.
+	// First is the message with the hits, once [Relay.Steps] has returned.
 	First *v1.AskResponse
 
 	ctx       context.Context
@@ -75,8 +76,21 @@ type Relay struct {
 	writeErr  error
 }
 
-// Ask sends a question and waits for the hits. The answer ends with ctx, which the caller must cancel.
-func (a API) Ask(ctx context.Context, w http.ResponseWriter, req *v1.AskRequest) (*Relay, error) {
+// Ask sends a question and waits for the first message. The answer ends with ctx, which the caller must cancel.
+//
+// A reasoning effort selects the mode. Clients send one by default, so it is ignored if the caller may not use research mode.
+func (a API) Ask(ctx context.Context, w http.ResponseWriter, req *v1.AskRequest, effort string) (*Relay, error) {
+	if req.Steps = true; effort != "" && req.Research == nil {
+		chosen := proto.CloneOf(req)
+		chosen.Research = new(effort != "none" && effort != "minimal" && effort != "low")
+		if r, err := a.open(ctx, w, chosen); err == nil || wire.ErrorOf(err).Code != "RESEARCH_NOT_ALLOWED" {
+			return r, err
+		}
+	}
+	return a.open(ctx, w, req)
+}
+
+func (a API) open(ctx context.Context, w http.ResponseWriter, req *v1.AskRequest) (*Relay, error) {
 	r := &Relay{ctx: ctx, items: a.receive(ctx, req), out: w, control: http.NewResponseController(w)}
 	// The API limits an answer's time. These calls fail only on writers without deadlines.
 	_ = r.control.SetReadDeadline(time.Time{})
@@ -118,27 +132,43 @@ func (a API) receive(ctx context.Context, req *v1.AskRequest) <-chan item {
 	return items
 }
 
-// Statements calls each for every statement, and returns the end of the answer. It stops once a write has failed.
+// Steps calls each for every step of research, until the hits have arrived.
+func (r *Relay) Steps(each func(*v1.ResearchStep)) (err error) {
+	for ; err == nil && r.First.GetFound() == nil; r.First, err = r.next() {
+		if step := r.First.GetStep(); step != nil {
+			each(step)
+		}
+	}
+	return err
+}
+
+// Statements calls each for every statement, and returns the end of the answer.
 func (r *Relay) Statements(each func(*v1.AnswerStatement)) (end *v1.AnswerEnd, err error) {
-	ticks := time.NewTicker(heartbeat)
-	defer ticks.Stop()
+	for {
+		switch m, err := r.next(); {
+		case errors.Is(err, io.EOF):
+			return end, nil
+		case err != nil:
+			return nil, err
+		case m.GetStatement() != nil:
+			each(m.GetStatement())
+		case m.GetEnd() != nil:
+			end = m.GetEnd()
+		}
+	}
+}
+
+// next waits for a message, and keeps the stream alive meanwhile. It fails once a write has failed.
+func (r *Relay) next() (*v1.AskResponse, error) {
 	for r.writeErr == nil {
 		select {
-		case <-ticks.C:
+		case <-time.After(heartbeat):
 			r.Write(": the answer is being written\n\n")
 		case i, ok := <-r.items:
-			switch {
-			case !ok:
+			if !ok {
 				return nil, r.ctx.Err()
-			case errors.Is(i.err, io.EOF):
-				return end, nil
-			case i.err != nil:
-				return nil, i.err
-			case i.message.GetStatement() != nil:
-				each(i.message.GetStatement())
-			case i.message.GetEnd() != nil:
-				end = i.message.GetEnd()
 			}
+			return i.message, i.err
 		}
 	}
 	return nil, r.writeErr

@@ -1,4 +1,4 @@
-// Package responses serves POST /v1/responses: OpenAI's Responses API with the file_search tool.
+// Package responses serves /v1/responses: OpenAI's Responses API with the file_search tool.
 //
 // Authority: none. The API searches, answers and stores conversations.
 //
@@ -49,6 +49,9 @@ type request struct {
 			Type string `json:"type"`
 		} `json:"format"`
 	} `json:"text"`
+	Reasoning struct {
+		Effort string `json:"effort"`
+	} `json:"reasoning"`
 	// Granary has fields of AskRequest, such as asUser.
 	Granary json.RawMessage `json:"granary"`
 
@@ -153,7 +156,11 @@ func (r *request) question(followReferences bool) (*v1.AskRequest, error) {
 	if r.MaxOutputTokens != nil {
 		out.MaxTokens = *r.MaxOutputTokens
 	}
-	return out, r.setSearch(out)
+	if err := r.setSearch(out); err != nil {
+		return nil, err
+	}
+	out.ClientData = r.echo().encode()
+	return out, nil
 }
 
 // setSearch says where and how to search: as the file_search tool says, or else in the knowledge base that the model names.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -18,16 +17,22 @@ import (
 	"granary.dev/granary/gateway/openai/conversation"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Adapter serves the route.
+// Adapter serves the routes.
 func Adapter() inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "openai", Routes: func(client *connect.Client) map[string]http.Handler {
-		return map[string]http.Handler{"POST /v1/responses": server{conversation.NewAPI(client)}}
+		s := server{conversation.NewAPI(client), granaryv1connect.NewAskServiceClient(client)}
+		return map[string]http.Handler{"POST /v1/responses": s,
+			"GET /v1/responses/{response}": http.HandlerFunc(s.get), "DELETE /v1/responses/{response}": http.HandlerFunc(s.delete)}
 	}}
 }
 
-type server struct{ api conversation.API }
+type server struct {
+	api     conversation.API
+	answers granaryv1connect.AskServiceClient
+}
 
 // ServeHTTP implements http.Handler.
 func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -43,11 +48,11 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	relay, err := s.api.Ask(ctx, w, ask)
+	relay, err := s.api.Ask(ctx, w, ask, in.Reasoning.Effort)
 	if err != nil && in.Previous == nil && wire.ErrorOf(err).Code == "ANSWER_NOT_FOUND" {
 		// Clients resend their references with every question, so an expired one must not end the chat.
 		if ask, err = in.question(false); err == nil {
-			relay, err = s.api.Ask(ctx, w, ask)
+			relay, err = s.api.Ask(ctx, w, ask, in.Reasoning.Effort)
 		}
 	}
 	if err != nil {
@@ -57,8 +62,12 @@ func (s server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if in.Stream {
 		relay.BeginStream()
 	}
-	b := newBuilder(&in, relay)
-	end, err := relay.Statements(b.addStatement)
+	err = relay.Steps(func(*v1.ResearchStep) { relay.Write(": researching\n\n") })
+	b := newBuilder(in.echo(), relay)
+	var end *v1.AnswerEnd
+	if err == nil {
+		end, err = relay.Statements(b.addStatement)
+	}
 	switch {
 	case err != nil && in.Stream:
 		b.fail(wire.ErrorOf(err))
@@ -85,19 +94,19 @@ type builder struct {
 }
 
 // newBuilder starts a response, up to the empty text of its message.
-func newBuilder(in *request, relay *conversation.Relay) *builder {
+func newBuilder(in echo, relay *conversation.Relay) *builder {
 	id := cmp.Or(relay.First.GetAnswerId(), uuid.NewString())
 	b := &builder{relay: relay, results: openai.FileSearchResults(relay.First.GetFound()),
 		response: response{ID: idPrefix + id, Object: "response", CreatedAt: time.Now().Unix(), Status: inProgress, Output: []any{},
-			Model: in.Model, Instructions: in.Instructions, Previous: in.Previous, MaxOutputTokens: in.MaxOutputTokens, Metadata: in.Metadata, Store: in.stores(),
+			Model: in.Model, Instructions: in.Instructions, Previous: in.Previous, MaxOutputTokens: in.MaxOutputTokens, Metadata: in.Metadata, Store: in.Store,
 			Text: object{"format": object{"type": "text"}}, Tools: append([]json.RawMessage{}, in.Tools...), ToolChoice: cmp.Or[any](in.ToolChoice, "auto")},
 		message: message{ID: messagePrefix + id, Type: "message", Status: inProgress, Role: "assistant", Content: []*outputText{}},
 		part:    outputText{Type: "output_text", Annotations: []annotation{}}}
 	b.response.Granary = wire.NotesOf(relay.First.GetFound().GetCorrections())
 	b.send("response.created", object{"response": b.response})
 	b.send("response.in_progress", object{"response": b.response})
-	if in.fileSearch != nil {
-		b.addSearchCall("fs_"+id, slices.Contains(in.Include, "file_search_call.results"))
+	if in.FileSearch {
+		b.addSearchCall("fs_"+id, in.withResults)
 	}
 	b.response.Output = append(b.response.Output, &b.message)
 	b.sendItem("response.output_item.added", object{"item": b.message})
@@ -122,9 +131,12 @@ func (b *builder) addSearchCall(id string, withResults bool) {
 
 func (b *builder) addStatement(s *v1.AnswerStatement) {
 	index := b.runes + utf8.RuneCountInString(strings.TrimRight(s.GetText(), " \t\r\n"))
-	b.addText(s.GetText())
+	b.addText(conversation.WithMarks(s, ""))
 	for _, c := range s.GetCitations() {
 		hit := b.results[c.GetHit()-1]
+		if hit.FileID == "" { // a list of documents
+			continue
+		}
 		a := annotation{Type: "file_citation", FileID: hit.FileID, Filename: hit.Filename, Index: index, Granary: hit.Granary}
 		b.sendPart("response.output_text.annotation.added", object{"annotation_index": len(b.part.Annotations), "annotation": a})
 		b.part.Annotations = append(b.part.Annotations, a)
@@ -139,7 +151,9 @@ func (b *builder) addText(text string) {
 
 func (b *builder) finish(end *v1.AnswerEnd) {
 	if b.part.Text == "" {
-		b.addText(end.GetMessage())
+		b.addText(conversation.Escape(end.GetMessage()))
+	} else if end.GetPartial() {
+		b.addText(conversation.PartialNote(end))
 	}
 	status := completed
 	if end.GetCutShort() {

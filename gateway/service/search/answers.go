@@ -6,9 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
-
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
@@ -17,20 +16,23 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// Answerer writes answers from what a search found.
+// Answerer is the LLM. Each method adds the tokens that it used to a [TokenUsage], also if it fails. An error of a
+// callback is returned as it is; others are a *kb.Error, or the context's.
 type Answerer interface {
+	// Budget returns how much text the LLM reads.
+	Budget() evidence.Budget
 	// Plan derives the queries to search for in addition to the question.
-	Plan(ctx context.Context, req *v1.AskRequest) QueryPlan
-	// Answer tells each statement as soon as it is whole, with the hits that it rests on, from
-	// 1. An error of tell ends the answer, and is returned; others are a *kb.Error, or the
-	// context's.
-	Answer(ctx context.Context, req *v1.AskRequest, hits []*v1.Hit, tell func(text string, hits []int) error) (*v1.AnswerEnd, error)
+	Plan(ctx context.Context, req *v1.AskRequest, used *TokenUsage) QueryPlan
+	// Research lets the LLM call tools, and keeps the evidence that it chose.
+	Research(ctx context.Context, req *v1.AskRequest, r *evidence.Research, used *TokenUsage) error
+	// Answer calls tell with each statement as soon as it is complete.
+	Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *TokenUsage, tell func(*v1.AnswerStatement) error) (*v1.AnswerEnd, error)
 }
 
-// QueryPlan lists search queries, and the tokens that an LLM used to write them.
+// QueryPlan lists search queries.
 type QueryPlan struct {
-	Queries                   []string
-	InputTokens, OutputTokens int64
+	Queries    []string
+	Standalone string // the question as the LLM rewrote it, or ""
 }
 
 // answers serves granary.v1.AskService.
@@ -44,7 +46,11 @@ func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1co
 	}
 	client.Streaming()
 	send := func(m *v1.AskResponse) error { return client.Send(func() error { return stream.Send(m) }) }
+	return s.ask(ctx, req, send)
+}
 
+// ask admits a question, and answers it.
+func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
 	id, err := normalizeTargets(&v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases()})
 	if err != nil {
 		return err
@@ -68,39 +74,6 @@ func (s answers) Ask(ctx context.Context, req *v1.AskRequest, stream granaryv1co
 	return s.answer(ctx, req, send)
 }
 
-// answer retrieves passages, and sends them, the statements and the end.
-func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
-	turn := newTurn(req.GetQuestion())
-	r, err := s.retrieve(ctx, req)
-	if err != nil {
-		return err
-	}
-	first := &v1.AskResponse{Item: &v1.AskResponse_Found{Found: r.found}, Queries: append([]string{req.GetQuestion()}, r.plan.Queries...)}
-	if req.GetStore() {
-		first.AnswerId = uuid.NewString()
-	}
-	if err := send(first); err != nil {
-		return err
-	}
-	end := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
-	if hits := r.found.GetHits(); len(hits) > 0 {
-		end, err = s.cfg.Answers.Answer(ctx, req, hits, func(text string, cited []int) error {
-			said := statement(text, cited, hits)
-			turn.add(said)
-			return send(&v1.AskResponse{Item: &v1.AskResponse_Statement{Statement: said}})
-		})
-		if err != nil {
-			return err
-		}
-	}
-	end.InputTokens += r.plan.InputTokens
-	end.OutputTokens += r.plan.OutputTokens
-	if req.GetStore() {
-		s.storeConversation(ctx, req, first.GetAnswerId(), append(r.history, turn))
-	}
-	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})
-}
-
 // noAnswers returns ANSWERS_NOT_CONFIGURED to callers who may see the knowledge base, and NOT_FOUND to others.
 func (s answers) noAnswers(ctx context.Context, id string) error {
 	if _, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: &v1.GetKnowledgeBaseRequest{Name: id}}}, ""); err != nil {
@@ -109,17 +82,6 @@ func (s answers) noAnswers(ctx context.Context, id string) error {
 	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAnswersNotConfigured,
 		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.").
 		With("setting", "answers.provider")
-}
-
-// statement returns a statement with the citations of the hits that it names.
-func statement(text string, named []int, hits []*v1.Hit) *v1.AnswerStatement {
-	out := &v1.AnswerStatement{Text: text, Uncited: len(named) == 0}
-	for _, n := range named {
-		h := hits[n-1]
-		out.Citations = append(out.Citations, &v1.Citation{Hit: int32(n), Document: h.GetDocument(), Version: h.GetVersion(),
-			Start: h.GetStart(), End: h.GetEnd(), Page: h.GetPage()})
-	}
-	return out
 }
 
 // inflightLimiter limits the concurrent answers of each tenant and end user. The zero value is ready.

@@ -21,7 +21,7 @@ type retrieval struct {
 // retrieve searches for a question and for the queries that are derived from it. The question goes
 // first, so that a request that may not search, or has a bad filter, costs no call of the LLM.
 // It completes the history of req with the stored conversation.
-func (s answers) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieval, err error) {
+func (s answers) retrieve(ctx context.Context, req *v1.AskRequest, used *TokenUsage) (out retrieval, err error) {
 	if out.found, err = s.search(ctx, req, req.GetQuestion(), false); err != nil {
 		return out, err
 	}
@@ -32,7 +32,7 @@ func (s answers) retrieve(ctx context.Context, req *v1.AskRequest) (out retrieva
 	for _, t := range out.history {
 		req.History = append(req.History, &v1.Turn{Question: t.Question, Answer: t.Answer})
 	}
-	out.plan = s.cfg.Answers.Plan(ctx, req)
+	out.plan = s.cfg.Answers.Plan(ctx, req, used)
 	out.found = proto.CloneOf(out.found) // the result cache shares the response with other callers
 	lists, confident := [][]*v1.Hit{out.found.GetHits()}, hasConfidentHit(out.found)
 	for _, query := range out.plan.Queries {
@@ -59,7 +59,7 @@ func hasConfidentHit(r *v1.SearchResponse) bool { return len(r.GetHits()) > 0 &&
 func (s answers) search(ctx context.Context, req *v1.AskRequest, query string, derived bool) (*v1.SearchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases(), Query: query, Trial: derived, Vector: req.GetVector(),
+	return searches(s).Search(ctx, &v1.SearchRequest{KnowledgeBase: req.GetKnowledgeBase(), KnowledgeBases: req.GetKnowledgeBases(), Query: query, Trial: derived || req.GetTrial(), Vector: req.GetVector(),
 		Retrieval: req.GetRetrieval(), Filter: req.GetFilter(), MinRevision: req.GetMinRevision(), AsOfRevision: req.GetAsOfRevision(), AsUser: req.GetAsUser()})
 }
 

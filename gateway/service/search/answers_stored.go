@@ -17,7 +17,6 @@ import (
 	"granary.dev/granary/internal/domain/answertext"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -49,9 +48,9 @@ func (t *storedTurn) cites(d *v1.Document) bool {
 		d.GetSearchableVersion() == t.Versions[d.GetName()] && !d.GetCreateTime().AsTime().After(t.Asked)
 }
 
-// add appends a statement to the answer. Uncited text is left out, because no document says who may still read it.
+// add appends a statement to the answer. One without sources of its own is left out, because no document says who may still read it.
 func (t *storedTurn) add(s *v1.AnswerStatement) {
-	if s.GetUncited() || len(t.Answer) >= storedTextBytes {
+	if !citesOnlyDocuments(s) || len(t.Answer) >= storedTextBytes {
 		return
 	}
 	t.Answer = clip.Bytes(t.Answer+s.GetText(), storedTextBytes)
@@ -65,31 +64,47 @@ func (t *storedTurn) add(s *v1.AnswerStatement) {
 
 // conversationKey binds an answer's id to its caller, so that nobody else can continue the conversation. It starts
 // with the user, so that their conversations can be erased. formerKey is the key under which release 0.3 stored it.
-func conversationKey(ctx context.Context, req *v1.AskRequest, id string) (key, formerKey string) {
-	p, asUser := caller.FromContext(ctx).Principal, req.GetAsUser().GetUser()
+func conversationKey(ctx context.Context, user *v1.EndUser, id string) (key, formerKey string) {
+	p, asUser := caller.FromContext(ctx).Principal, user.GetUser()
 	hash := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %t %q %q", p.Subject, p.Scoped, asUser, id)))
 	return service.ConversationPrefix(cmp.Or(asUser, p.User, p.Subject)) + hash, "answers/" + hash
+}
+
+func answerNotFound() error {
+	return kb.Errorf(kb.CodeNotFound, kb.ReasonAnswerNotFound,
+		"The answer was not found. Answers are kept for 72 hours, only if store is set, and only for their caller. To continue, send the earlier turns instead.")
+}
+
+// readConversation returns the turns up to a stored answer, and their key.
+func (s answers) readConversation(ctx context.Context, asUser *v1.EndUser, id string) (turns []storedTurn, key string, err error) {
+	if s.cfg.Conversations == nil {
+		return nil, "", answerNotFound()
+	}
+	tenant := caller.FromContext(ctx).Principal.Tenant
+	key, formerKey := conversationKey(ctx, asUser, id)
+	data, err := s.cfg.Conversations.GetEntry(ctx, tenant, key)
+	if errors.Is(err, journal.ErrNotFound) {
+		key = formerKey
+		data, err = s.cfg.Conversations.GetEntry(ctx, tenant, key)
+	}
+	if err == nil {
+		turns, err = s.decodeTurns(ctx, data)
+	}
+	switch {
+	case errors.Is(err, journal.ErrNotFound):
+		return nil, "", answerNotFound()
+	case err != nil:
+		s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)
+		return nil, "", kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The stored answer cannot be read at the moment. Retry later.")
+	}
+	return turns, key, nil
 }
 
 // loadConversation returns the turns of the conversation that a request continues, followed by its history.
 func (s answers) loadConversation(ctx context.Context, req *v1.AskRequest) (turns []storedTurn, err error) {
 	if id := req.GetPreviousAnswerId(); id != "" {
-		tenant := caller.FromContext(ctx).Principal.Tenant
-		key, formerKey := conversationKey(ctx, req, id)
-		data, err := s.cfg.Conversations.GetEntry(ctx, tenant, key)
-		if errors.Is(err, journal.ErrNotFound) {
-			data, err = s.cfg.Conversations.GetEntry(ctx, tenant, formerKey)
-		}
-		if err == nil {
-			turns, err = s.decodeTurns(ctx, data)
-		}
-		switch {
-		case errors.Is(err, journal.ErrNotFound):
-			return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonAnswerNotFound,
-				"The previous answer was not found. Answers are kept for 72 hours, only if store is set, and only for their caller. Send the earlier turns instead.")
-		case err != nil:
-			s.Log.WarnContext(ctx, "failed to read a conversation", "error", err)
-			return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The previous answer cannot be read at the moment. Retry later.")
+		if turns, _, err = s.readConversation(ctx, req.GetAsUser(), id); err != nil {
+			return nil, err
 		}
 		if err := s.dropUnreadableAnswers(ctx, turns, req.GetAsUser()); err != nil {
 			return nil, err
@@ -119,16 +134,13 @@ func (s answers) decodeTurns(ctx context.Context, data []byte) (turns []storedTu
 // dropUnreadableAnswers removes the answers that cite a document which has since been deleted, replaced, or hidden from
 // the caller, or from asUser if that is set.
 func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, asUser *v1.EndUser) (err error) {
-	own := *caller.FromContext(ctx) // the audit record keeps the revision and the reason of the search
-	own.AsUser = asUser
-	ctx = caller.WithCall(ctx, &own)
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 	documents := make(map[string]*v1.Document)
 	for i, t := range turns {
 		for _, name := range t.Documents {
 			if _, known := documents[name]; !known {
-				if documents[name], err = s.readableDocument(ctx, name); err != nil {
+				if documents[name], err = s.readableDocument(ctx, name, asUser); err != nil {
 					return err
 				}
 			}
@@ -141,12 +153,8 @@ func (s answers) dropUnreadableAnswers(ctx context.Context, turns []storedTurn, 
 }
 
 // readableDocument returns a document, or nil if it is gone or hidden.
-func (s answers) readableDocument(ctx context.Context, name string) (*v1.Document, error) {
-	owner, err := rpc.DocumentOwner("name", name)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: &v1.GetDocumentRequest{Name: name}}}, "")
+func (s answers) readableDocument(ctx context.Context, name string, asUser *v1.EndUser) (*v1.Document, error) {
+	reply, err := toolAPI{s.base, asUser}.GetDocument(ctx, &v1.GetDocumentRequest{Name: name})
 	if kb.Is(err, kb.ReasonDocumentNotFound) || kb.Is(err, kb.ReasonKnowledgeBaseNotFound) || kb.Is(err, kb.ReasonPermission) || kb.Is(err, kb.ReasonAllDocumentsRequired) {
 		return nil, nil
 	}
@@ -154,10 +162,10 @@ func (s answers) readableDocument(ctx context.Context, name string) (*v1.Documen
 }
 
 // storeConversation stores the latest turns. A failure does not fail the answer, which the caller already has.
-func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id string, turns []storedTurn) {
+func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id string, turns []storedTurn) (stored bool) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	key, _ := conversationKey(ctx, req, id)
+	key, _ := conversationKey(ctx, req.GetAsUser(), id)
 	var last storedTurn // the new one, if it cites anything
 	turns = slices.Clone(turns[max(0, len(turns)-storedTurns):])
 	if n := len(turns) - 1; n >= 0 && len(turns[n].Documents) > 0 && turns[n].AnswerKey == "" {
@@ -178,6 +186,7 @@ func (s answers) storeConversation(ctx context.Context, req *v1.AskRequest, id s
 	if err != nil {
 		s.Log.WarnContext(ctx, "failed to store a conversation", "error", err)
 	}
+	return err == nil
 }
 
 // storeAnswer stores the text of an answer, and takes it back if a cited document was deleted while the LLM wrote.

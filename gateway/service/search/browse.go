@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -30,7 +31,10 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 		return nil, err
 	}
 	call := &nodev1.ListFacets{Request: req}
-	partial := false
+	partial, listed := false, int(req.GetMaxDocuments())
+	if req.Words = strings.TrimSpace(req.GetWords()); req.GetWords() != "" {
+		req.MaxDocuments = max(req.GetMaxDocuments(), 1) // shows whether the knowledge base's node knows both fields
+	}
 	if req.Query = strings.TrimSpace(req.GetQuery()); req.GetQuery() != "" {
 		// The application runs the same search for its hits, so this one is left out of analytics.
 		found, err := s.Search(ctx, &v1.SearchRequest{KnowledgeBase: id, Query: req.GetQuery(), Filter: req.GetFilter(), AsUser: req.GetAsUser(),
@@ -45,7 +49,10 @@ func (s searches) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFacets{ListFacets: call}}, "")
 	if facets := reply.GetFacets(); facets != nil {
-		facets.Partial = partial
+		if req.GetMaxDocuments() > 0 && facets.GetDocumentCount() > 0 && len(facets.GetDocuments()) == 0 {
+			return nil, kb.UpgradeUnfinished()
+		}
+		facets.Partial, facets.Documents = partial, facets.GetDocuments()[:min(listed, len(facets.GetDocuments()))]
 	}
 	return rpc.Result(reply.GetFacets(), err)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // qualities serves granary.v1.QualityService.
-type qualities struct{ *service.Backend }
+type qualities struct{ *base }
 
 // GetAnalytics implements the service.
 func (s qualities) GetAnalytics(ctx context.Context, req *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error) {

@@ -20,20 +20,35 @@ const trialsAtOnce = 4
 
 // CreateTestRun implements the service.
 func (s qualities) CreateTestRun(ctx context.Context, req *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error) {
-	set, err := s.ListTestQuestions(ctx, &v1.ListTestQuestionsRequest{KnowledgeBase: req.GetKnowledgeBase()})
+	set, err := s.testSet(ctx, req.GetKnowledgeBase(), nil)
 	if err != nil {
 		return nil, err
-	}
-	if len(set.GetQuestions()) == 0 {
-		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonTestSetEmpty, "The knowledge base has no test questions; add some first.")
 	}
 	trials, err := s.tryAll(ctx, req, set.GetQuestions())
 	if err != nil {
 		return nil, err
 	}
-	run, err := service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestRun, &nodev1.KnowledgeBaseCall{
-		Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: testRunOf(set, trials)}}})
+	run, err := s.recordRun(ctx, req, testRunOf(set, trials))
 	return &v1.CreateTestRunResponse{Run: run}, err
+}
+
+// testSet returns a knowledge base's test questions, or the given ones in their place.
+func (s qualities) testSet(ctx context.Context, base string, given []*v1.TestQuestion) (*v1.ListTestQuestionsResponse, error) {
+	set, err := s.ListTestQuestions(ctx, &v1.ListTestQuestionsRequest{KnowledgeBase: base})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(given) > 0:
+		return &v1.ListTestQuestionsResponse{Questions: given, Revision: set.GetRevision()}, nil
+	case len(set.GetQuestions()) == 0:
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonTestSetEmpty, "The knowledge base has no test questions; add some first.")
+	}
+	return set, nil
+}
+
+func (s qualities) recordRun(ctx context.Context, req *v1.CreateTestRunRequest, run *v1.TestRun) (*v1.TestRun, error) {
+	return service.Forward(ctx, s.Backend, req, req.GetRequestId(), (*nodev1.KnowledgeBaseReply).GetTestRun, &nodev1.KnowledgeBaseCall{
+		Operation: &nodev1.KnowledgeBaseCall_RecordTestRun{RecordTestRun: &nodev1.RecordTestRun{Request: req, Run: run}}})
 }
 
 // trial is how the search for one test question went.
@@ -42,6 +57,7 @@ type trial struct {
 	applied   *v1.EffectiveConfig
 	fallback  bool
 	unsettled bool
+	answer    *kb.AnswerScore // nil unless the question was answered
 }
 
 // tryAll searches for all questions, and gives up with the first error.
@@ -72,16 +88,24 @@ func (s qualities) try(ctx context.Context, req *v1.CreateTestRunRequest, q *v1.
 	if err != nil {
 		return trial{}, err
 	}
+	return trialOf(q, found), nil
+}
+
+func expectationOf(q *v1.TestQuestion) kb.TestQuestion {
 	expected := kb.TestQuestion{Phrase: q.GetPhrase()}
 	for _, d := range q.GetDocuments() {
 		expected.Documents = append(expected.Documents, d.GetId())
 	}
+	return expected
+}
+
+func trialOf(q *v1.TestQuestion, found *v1.SearchResponse) trial {
 	hits := make([]quality.Hit, len(found.GetHits()))
 	for i, h := range found.GetHits() {
 		hits[i] = quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()}
 	}
-	return trial{rank: quality.Rank(expected, hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "",
-		unsettled: found.GetOnTheWay() != nil || found.GetInterimCount() > 0}, nil
+	return trial{rank: quality.Rank(expectationOf(q), hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "",
+		unsettled: found.GetOnTheWay() != nil || found.GetInterimCount() > 0}
 }
 
 func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {
@@ -92,7 +116,7 @@ func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {
 		run.Retrieval.KeywordWeight = nil // each question had its own
 	}
 	for i, t := range trials {
-		run.Results = append(run.Results, &v1.TestResult{QuestionId: set.GetQuestions()[i].GetId(), Rank: int32(t.rank)})
+		run.Results = append(run.Results, &v1.TestResult{QuestionId: set.GetQuestions()[i].GetId(), Rank: int32(t.rank), Answer: answerScoreProto(t.answer)})
 		run.Unsettled = run.GetUnsettled() || t.unsettled
 		if t.fallback {
 			run.FallbackCount++

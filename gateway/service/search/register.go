@@ -27,5 +27,5 @@ func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	b := &base{Backend: backend, cfg: cfg}
 	granaryv1connect.RegisterSearchServiceHandler(s, searches{b})
 	granaryv1connect.RegisterAskServiceHandler(s, answers{b})
-	granaryv1connect.RegisterQualityServiceHandler(s, qualities{backend})
+	granaryv1connect.RegisterQualityServiceHandler(s, qualities{b})
 }

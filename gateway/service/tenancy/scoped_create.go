@@ -70,7 +70,7 @@ func (s access) CreateScopedToken(ctx context.Context, req *v1.CreateScopedToken
 
 // normalizeScope validates a scope, and returns it with plain ids and defaults.
 func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
-	out := &v1.TokenScope{User: in.GetUser(), Groups: in.GetGroups(), Filter: in.GetFilter(), AllowedOrigins: in.GetAllowedOrigins(),
+	out := &v1.TokenScope{User: in.GetUser(), Research: in.GetResearch(), Groups: in.GetGroups(), Filter: in.GetFilter(), AllowedOrigins: in.GetAllowedOrigins(),
 		CallsPerMinute: cmp.Or(in.GetCallsPerMinute(), scopedCallsPerMinute)}
 	for _, name := range in.GetKnowledgeBases() {
 		id, _, err := rpc.ParseKnowledgeBase("scope.knowledge_bases", name)

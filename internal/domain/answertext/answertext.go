@@ -68,9 +68,12 @@ func (s Store) read(ctx context.Context, entry string) (string, error) {
 	return string(value), err
 }
 
-// Delete erases an answer, if it exists.
+// WholeKey returns the key for the unabridged form of an answer, which can have more sources.
+func WholeKey(key string) string { return key + "/whole" }
+
+// Delete erases an answer in both forms, if it exists.
 func (s Store) Delete(ctx context.Context, key string) error {
-	return s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+key)
+	return errors.Join(s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+WholeKey(key)), s.Entries.DeleteEntry(ctx, s.Tenant, textPrefix+key))
 }
 
 // EraseCiting erases the answers that cite a document or a knowledge base, given its resource name. Repeat it after an error.

@@ -23,7 +23,7 @@ func full(n int) settings.Config {
 		Retrieval: settings.RetrievalConfig{Mode: ptr(settings.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
 			Fusion: ptr(settings.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
 			TypoTolerance: ptr(n%2 == 1), Synonyms: ptr(fmt.Sprintf("a, b%d", n)), MaxPerDocument: ptr(n), RecencyWeight: ptr(0.1 * float64(n)),
-			RecencyHalfLifeDays: ptr(30 + n), DateKey: ptr(fmt.Sprint("date", n)), PreferLatest: ptr(n%2 == 1)},
+			RecencyHalfLifeDays: ptr(30 + n), DateKey: ptr(fmt.Sprint("date", n)), PreferLatest: ptr(n%2 == 1), Research: ptr(n%2 == 0)},
 	}
 }
 
@@ -54,7 +54,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 4+19 {
+	if len(paths) != 4+20 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
@@ -174,7 +174,7 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 			Model: *c.Embedding.Model, Mode: *c.Retrieval.Mode, TopN: *c.Retrieval.TopN, KeywordWeight: *c.Retrieval.KeywordWeight,
 			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity,
 			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms, MaxPerDocument: *c.Retrieval.MaxPerDocument,
-			RecencyWeight: *c.Retrieval.RecencyWeight, RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays, DateKey: *c.Retrieval.DateKey, PreferLatest: *c.Retrieval.PreferLatest}
+			RecencyWeight: *c.Retrieval.RecencyWeight, RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays, DateKey: *c.Retrieval.DateKey, PreferLatest: *c.Retrieval.PreferLatest, Research: *c.Retrieval.Research}
 		for path := range leaves(&c) {
 			expected.Sources[slices.Index(settings.SettingPaths[:], strings.TrimPrefix(path, "config."))] = settings.LayerBuiltIn + settings.Layer(want)
 		}

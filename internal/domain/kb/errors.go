@@ -111,6 +111,8 @@ const (
 	ReasonDraftUnreadable       = "DRAFT_SOURCE_UNREADABLE"
 	ReasonAnswersNotConfigured  = "ANSWERS_NOT_CONFIGURED"
 	ReasonAnswerNotFound        = "ANSWER_NOT_FOUND"
+	ReasonResearchNotAllowed    = "RESEARCH_NOT_ALLOWED"
+	ReasonLLMTokenLimit         = "LLM_TOKEN_LIMIT"
 	ReasonAnswersBusy           = "ANSWERS_BUSY"
 	ReasonAnswersUnavailable    = "ANSWERS_UNAVAILABLE"
 

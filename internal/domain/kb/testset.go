@@ -29,11 +29,21 @@ type TestQuestion struct {
 
 // TestScore sums up the ranks of a run, see granary.v1.TestRun.
 type TestScore struct {
-	Questions          int     `json:"questions"`
-	HitRate            float64 `json:"hit_rate"`
-	FirstHitRate       float64 `json:"first_hit_rate"`
-	MeanRank           float64 `json:"mean_rank"`
-	MeanReciprocalRank float64 `json:"mean_reciprocal_rank"`
+	Questions          int          `json:"questions"`
+	HitRate            float64      `json:"hit_rate"`
+	FirstHitRate       float64      `json:"first_hit_rate"`
+	MeanRank           float64      `json:"mean_rank"`
+	MeanReciprocalRank float64      `json:"mean_reciprocal_rank"`
+	Answers            *AnswerScore `json:"answers,omitempty"` // nil unless answers were tested
+}
+
+// AnswerScore is the score of one answer, or the sum over a run. See granary.v1.AnswerScore.
+type AnswerScore struct {
+	PhrasesExpected   int32 `json:"phrases_expected,omitempty"`
+	PhrasesPresent    int32 `json:"phrases_present,omitempty"`
+	DocumentsExpected int32 `json:"documents_expected,omitempty"`
+	DocumentsCited    int32 `json:"documents_cited,omitempty"`
+	Tokens            int64 `json:"tokens"`
 }
 
 // TestRun is an evaluation of the test questions at one revision with one configuration.
@@ -51,8 +61,9 @@ type TestRun struct {
 
 // TestResult is the rank of a question's answer, from 1; 0 when it was not found.
 type TestResult struct {
-	Question string `json:"question"`
-	Rank     int    `json:"rank,omitempty"`
+	Question string       `json:"question"`
+	Rank     int          `json:"rank,omitempty"`
+	Answer   *AnswerScore `json:"answer,omitempty"`
 }
 
 // TestRunMark is a run with the journal position of its results.

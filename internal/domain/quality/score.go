@@ -41,10 +41,11 @@ func Score(results []kb.TestResult) kb.TestScore {
 		}
 	}
 	if found == 0 {
-		return kb.TestScore{Questions: len(results)}
+		return kb.TestScore{Questions: len(results), Answers: sumAnswers(results)}
 	}
 	all := float64(len(results))
-	return kb.TestScore{Questions: len(results), HitRate: found / all, FirstHitRate: first / all, MeanRank: ranks / found, MeanReciprocalRank: reciprocal / all}
+	return kb.TestScore{Questions: len(results), HitRate: found / all, FirstHitRate: first / all, MeanRank: ranks / found, MeanReciprocalRank: reciprocal / all,
+		Answers: sumAnswers(results)}
 }
 
 // Hash identifies a test set's queries and expectations. Scores are comparable if their hashes are equal.

@@ -77,9 +77,10 @@ type RetrievalConfig struct {
 	RecencyHalfLifeDays *int     `json:"recency_half_life_days,omitempty"`
 	DateKey             *string  `json:"date_key,omitempty"`
 	PreferLatest        *bool    `json:"prefer_latest,omitempty"`
+	Research            *bool    `json:"research,omitempty"`
 }
 
-// WithoutNewDefaults unsets the settings of storage format 3 that have their built-in values, so that
+// WithoutNewDefaults unsets the settings of storage formats 3 and 4 that have their built-in values, so that
 // an earlier format can store the result.
 func (c RetrievalConfig) WithoutNewDefaults() RetrievalConfig {
 	d := BuiltIn("").Retrieval
@@ -90,6 +91,7 @@ func (c RetrievalConfig) WithoutNewDefaults() RetrievalConfig {
 	unsetIfEqual(&c.RecencyHalfLifeDays, d.RecencyHalfLifeDays)
 	unsetIfEqual(&c.DateKey, d.DateKey)
 	unsetIfEqual(&c.PreferLatest, d.PreferLatest)
+	unsetIfEqual(&c.Research, d.Research)
 	return c
 }
 
@@ -122,6 +124,7 @@ type Effective struct {
 	RecencyHalfLifeDays int
 	DateKey             string
 	PreferLatest        bool
+	Research            bool // answers use research mode
 }
 
 // Sources has the layer that decided each of [SettingPaths].
@@ -131,7 +134,8 @@ type Sources [len(SettingPaths)]Layer
 var SettingPaths = [...]string{"chunking.target_words", "chunking.max_words", "chunking.overlap_sentences", "embedding.model",
 	"retrieval.mode", "retrieval.top_n", "retrieval.keyword_weight", "retrieval.fusion", "retrieval.min_score", "retrieval.candidates",
 	"retrieval.rerank", "retrieval.diversity", "retrieval.typo_tolerance", "retrieval.synonyms",
-	"retrieval.max_per_document", "retrieval.recency_weight", "retrieval.recency_half_life_days", "retrieval.date_key", "retrieval.prefer_latest"}
+	"retrieval.max_per_document", "retrieval.recency_weight", "retrieval.recency_half_life_days", "retrieval.date_key", "retrieval.prefer_latest",
+	"retrieval.research"}
 
 // Of returns the layer that decided the field of a path.
 func (s Sources) Of(path string) Layer { return s[slices.Index(SettingPaths[:], path)] }
@@ -156,7 +160,7 @@ func BuiltIn(model string) Config {
 		Retrieval: RetrievalConfig{Mode: new(ModeHybrid), TopN: new(10), KeywordWeight: new(0.5),
 			Fusion: new(FusionConvex), MinScore: new(0.0), Candidates: new(100), Rerank: new(true), Diversity: new(0.5),
 			TypoTolerance: new(true), Synonyms: new(""),
-			MaxPerDocument: new(0), RecencyWeight: new(0.0), RecencyHalfLifeDays: new(365), DateKey: new(""), PreferLatest: new(true)},
+			MaxPerDocument: new(0), RecencyWeight: new(0.0), RecencyHalfLifeDays: new(365), DateKey: new(""), PreferLatest: new(true), Research: new(false)},
 	}
 }
 
@@ -184,6 +188,7 @@ func Resolve(builtIn, tenant, own, call Config) Effective {
 	pick(&e, "retrieval.recency_half_life_days", &e.RecencyHalfLifeDays, layers, func(c *Config) *int { return c.Retrieval.RecencyHalfLifeDays })
 	pick(&e, "retrieval.date_key", &e.DateKey, layers, func(c *Config) *string { return c.Retrieval.DateKey })
 	pick(&e, "retrieval.prefer_latest", &e.PreferLatest, layers, func(c *Config) *bool { return c.Retrieval.PreferLatest })
+	pick(&e, "retrieval.research", &e.Research, layers, func(c *Config) *bool { return c.Retrieval.Research })
 	return e
 }
 
@@ -290,4 +295,5 @@ var configFields = map[string]func(dst, src *Config){
 	"config.retrieval.recency_half_life_days": func(d, s *Config) { d.Retrieval.RecencyHalfLifeDays = s.Retrieval.RecencyHalfLifeDays },
 	"config.retrieval.date_key":               func(d, s *Config) { d.Retrieval.DateKey = s.Retrieval.DateKey },
 	"config.retrieval.prefer_latest":          func(d, s *Config) { d.Retrieval.PreferLatest = s.Retrieval.PreferLatest },
+	"config.retrieval.research":               func(d, s *Config) { d.Retrieval.Research = s.Retrieval.Research },
 }

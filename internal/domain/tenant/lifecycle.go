@@ -54,7 +54,7 @@ func (s Spec) check() error {
 		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "tier: %q must be starter, professional, enterprise or unlimited", s.Tier)
 	}
 	o := s.Overrides
-	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 {
+	if o.ConcurrentProcessing < 0 || o.DocumentsPerKB < 0 || o.StorageBytes < 0 || o.APICallsPerHour < 0 || o.VectorOperationsPerMinute < 0 || o.LLMTokensPerDay < 0 {
 		return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "limit_overrides: a limit cannot be negative")
 	}
 	if o.FileBytes != 0 && (o.FileBytes < settings.DefaultFileBytes || o.FileBytes > settings.MaxFileBytes) {

@@ -36,6 +36,10 @@ const (
 	DefaultMaxTokens   = 2048
 
 	DefaultRewriteTimeout = 5 * time.Second
+
+	DefaultResearchSteps   = 12
+	DefaultResearchTokens  = 100_000
+	DefaultResearchTimeout = 2 * time.Minute
 )
 
 // DefaultMaxPrompt returns the default prompt limit of a provider, in bytes. Ollama's default context
@@ -52,6 +56,7 @@ const (
 	maxTokensLimit = 1 << 17
 	minPromptLimit = 2 << 10
 	maxPromptLimit = 4 << 20
+	maxStepsLimit  = 100
 )
 
 // Operation is the circuit breaker's name for LLM calls.
@@ -71,6 +76,11 @@ type Config struct {
 
 	RulesOnly      bool          // the model does not rewrite questions
 	RewriteTimeout time.Duration // time limit of a rewrite
+
+	// Limits of research. Writing the answer comes on top.
+	ResearchSteps   int // tool calls, including the first search
+	ResearchTokens  int
+	ResearchTimeout time.Duration
 }
 
 // complete validates c, applies defaults, and returns the URLs for completions and for the model list.
@@ -82,6 +92,9 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
 	c.RewriteTimeout = cmp.Or(c.RewriteTimeout, DefaultRewriteTimeout)
+	c.ResearchSteps = cmp.Or(c.ResearchSteps, DefaultResearchSteps)
+	c.ResearchTokens = cmp.Or(c.ResearchTokens, DefaultResearchTokens)
+	c.ResearchTimeout = cmp.Or(c.ResearchTimeout, DefaultResearchTimeout)
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
 	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt(c.Provider))
 	u, err := service.Address(c.BaseURL)
@@ -92,8 +105,10 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 		return c, "", "", errors.New("the URL must not have query parameters")
 	case c.Model == "":
 		return c, "", "", errors.New("model is required")
-	case c.Timeout < 0 || c.IdleTimeout < 0 || c.RewriteTimeout < 0:
+	case c.Timeout < 0 || c.IdleTimeout < 0 || c.RewriteTimeout < 0 || c.ResearchTimeout < 0:
 		return c, "", "", errors.New("timeouts must not be negative")
+	case c.ResearchSteps < 1 || c.ResearchSteps > maxStepsLimit || c.ResearchTokens < 1:
+		return c, "", "", fmt.Errorf("research needs 1 to %d steps, and a positive number of tokens", maxStepsLimit)
 	case c.MaxTokens < 1 || c.MaxTokens > maxTokensLimit:
 		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d", c.MaxTokens, maxTokensLimit)
 	case c.MaxPrompt < minPromptLimit || c.MaxPrompt > maxPromptLimit:

@@ -11,6 +11,9 @@
 //     nonexistent passage is never cited.
 //   - The answer is Markdown without HTML or images. It contains no URL that is absent from the
 //     passages.
+//   - A statement names its figures that the cited passages do not support.
+//   - Research only gathers passages, within limits of steps, tokens and time. The answer is then
+//     written and validated like any other.
 //   - LaTeX formulas stay whole, and nothing in them is a citation.
 //   - A model that fails, stalls or never stops takes bounded time, and the caller learns the
 //     outcome.

@@ -21,6 +21,12 @@ const knownAddress = "https://docs.example.com/keys?id=7"
 
 var somePassages = []Passage{{Title: "keys.md", Text: "See " + knownAddress + ". Ask before noon."}, {Title: "hours.md", Text: "The office opens at 8."}}
 
+// wanted is the expected text and citations of a statement.
+type wanted struct {
+	Text     string
+	Passages []int
+}
+
 // statements are those of an answer that comes in one piece.
 func statements(written string) (out []Statement) {
 	c, check := statementSplitter{}, newChecker(somePassages)
@@ -31,7 +37,7 @@ func statements(written string) (out []Statement) {
 }
 
 func TestL3_StatementsNameTheirPassages(t *testing.T) {
-	for written, want := range map[string][]Statement{
+	for written, want := range map[string][]wanted{
 		"It opens at 8 [2].": {{"It opens at 8.", []int{2}}},
 		"It opens at 8.[2] Ask before noon [1][2]. Good luck!": {{"It opens at 8. ", []int{2}}, {"Ask before noon. ", []int{1, 2}}, {"Good luck!", nil}},
 		"It opens at 8. [2] Ask.【1†source】":                    {{"It opens at 8. ", []int{2}}, {"Ask.", []int{1}}},
@@ -47,7 +53,7 @@ func TestL3_StatementsNameTheirPassages(t *testing.T) {
 		"开门时间是八点。[2]请先询问。[1]":                                  {{"开门时间是八点。", []int{2}}, {"请先询问。", []int{1}}},
 	} {
 		got := statements(written)
-		if !slices.EqualFunc(got, want, func(a, b Statement) bool { return a.Text == b.Text && slices.Equal(a.Passages, b.Passages) }) {
+		if !slices.EqualFunc(got, want, func(a Statement, b wanted) bool { return a.Text == b.Text && slices.Equal(a.Passages, b.Passages) }) {
 			t.Errorf("%q:\n got %#v\nwant %#v", written, got, want)
 		}
 	}
@@ -137,7 +143,7 @@ func TestL3_ASlowSentenceWithoutAnEndIsFlushed(t *testing.T) {
 
 func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
 	passages := []Passage{{Text: "It reads argv[1] and m[1][2]. The default range is [1,2]. As a study shows [2]."}, {}}
-	for written, want := range map[string]Statement{
+	for written, want := range map[string]wanted{
 		"It reads argv[1] [2].":    {"It reads argv[1].", []int{2}},
 		"It reads argv[1][2].":     {"It reads argv[1].", []int{2}},
 		"It reads rows[0] [1].":    {"It reads rows[0].", []int{1}},

@@ -59,7 +59,8 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 		`["a", `:                                           {byRules},
 	} {
 		s.Say(output)
-		if plan := w.Plan(t.Context(), q); !slices.Equal(plan.Queries, want) || plan.Output != 12 {
+		q.Usage = &Usage{}
+		if plan := w.Plan(t.Context(), q); !slices.Equal(plan.Queries, want) || q.Usage.Output != 12 {
 			t.Errorf("%s: %+v, want %q", output, plan, want)
 		}
 	}

@@ -13,6 +13,8 @@ type Statement struct {
 	Text string
 	// Passages lists the cited passages, numbered from 1. It is empty if the model cited none.
 	Passages []int
+	// Unsupported lists the figures of the text that the cited passages do not support.
+	Unsupported []string
 }
 
 // errStop stops reading an answer early.

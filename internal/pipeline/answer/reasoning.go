@@ -3,6 +3,7 @@ package answer
 import (
 	"errors"
 	"regexp"
+	"strings"
 )
 
 // style is what a [Writer] has learned about how its model marks reasoning. Some chat templates put
@@ -28,3 +29,14 @@ var (
 
 // errLateTag means that statements already sent turned out to be reasoning.
 var errLateTag = errors.New("the output had a closing </think> after it was streamed")
+
+// withoutReasoning returns what follows the reasoning of a whole output.
+func withoutReasoning(text string) string {
+	if end := thought.FindStringIndex(text); end != nil {
+		return text[end[1]:]
+	}
+	if thinking.MatchString(strings.TrimSpace(text)) {
+		return ""
+	}
+	return text
+}

@@ -3,6 +3,7 @@ package answer
 import (
 	"context"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ const rewriteRules = `You write queries for a search engine. Do not answer the q
 - Rewrite the last question so that it can be understood without the conversation: replace pronouns and add the subject that it leaves out. If it changes the subject, add nothing.
 - If it compares things or asks several things, write one query for each, at most three. Otherwise write one.
 - Leave out greetings and thanks. Keep the language, names and numbers of the question.
+- If it asks for a summary of a document, a number of documents or the newest of a series, write one query in the form "Summarize NAME", "How many documents mention WORDS?" or "... the latest NAME ...".
 - Reply with a JSON array of strings and nothing else.`
 
 // Limits of rewriting.
@@ -32,8 +34,8 @@ const (
 
 // Plan lists what to search for in addition to a question.
 type Plan struct {
-	Queries       []string // at most [MaxQueries], the most promising first
-	Input, Output int      // tokens; 0 if the model was not called or did not report them
+	Queries    []string // at most [MaxQueries], the most promising first
+	Standalone string   // the model's rewrite, if it is a single query
 }
 
 // Plan derives search queries from a question and its history. The model rewrites follow-ups and
@@ -43,9 +45,10 @@ func (w *Writer) Plan(ctx context.Context, q Question) Plan {
 	if w.config.RulesOnly || len(q.History) == 0 && splitQuestion(essence(q.Text)) == nil || w.slowRewrites.paused() {
 		return plan
 	}
-	text, got := w.rewrite(ctx, q)
-	plan.Input, plan.Output = got.input, got.output
-	if queries := parseQueries(text); len(queries) > 0 {
+	if queries := parseQueries(w.rewrite(ctx, q)); len(queries) > 0 {
+		if len(queries) == 1 {
+			plan.Standalone = queries[0]
+		}
 		if isFollowUp(essence(q.Text)) { // the rules' best query stays, because a small model often drops the subject
 			queries = append(queries, plan.Queries[:min(len(plan.Queries), 1)]...)
 		}
@@ -55,34 +58,33 @@ func (w *Writer) Plan(ctx context.Context, q Question) Plan {
 }
 
 // rewrite returns the model's raw output, or as much of it as arrived in time.
-func (w *Writer) rewrite(parent context.Context, q Question) (text string, got outcome) {
+func (w *Writer) rewrite(parent context.Context, q Question) string {
+	var got outcome
 	ctx, cancel := context.WithTimeout(parent, w.config.RewriteTimeout)
 	defer cancel()
 	conversation := recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt)) + "\nLast question: " + sanitizeLine(q.Text, maxTurnBytes)
-	messages := []message{{"system", rewriteRules}, {"user", strings.TrimSpace(conversation)}}
+	messages := newMessages(rewriteRules, strings.TrimSpace(conversation))
 	maxTokens := min(rewriteTokens, w.config.MaxTokens)
 	r := &reader{raw: true, maxBytes: maxTokens * bytesPerToken}
 	// An error needs no report: the rules take over, and the answer's own call meets the same cause.
 	_ = w.breaker.WithRules(breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage}).Run(ctx, func(ctx context.Context) (err error) {
-		got, err = w.negotiateAndSend(ctx, messages, maxTokens, r)
+		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
 		return err
 	})
 	if parent.Err() == nil {
 		w.slowRewrites.record(ctx.Err() != nil || got.truncated || r.truncated)
 	}
-	return r.head, got
+	return r.head
 }
+
+var arrayStart = regexp.MustCompile(`\[\s*"`)
 
 // parseQueries returns the first JSON array of strings that follows the model's reasoning.
 func parseQueries(text string) []string {
-	if end := thought.FindStringIndex(text); end != nil {
-		text = text[end[1]:]
-	} else if thinking.MatchString(strings.TrimSpace(text)) {
-		return nil
-	}
-	start := strings.IndexByte(text, '[')
+	text = withoutReasoning(text)
+	start := arrayStart.FindStringIndex(text)
 	var queries []string
-	if start < 0 || json.NewDecoder(strings.NewReader(text[start:])).Decode(&queries) != nil {
+	if start == nil || json.NewDecoder(strings.NewReader(text[start[0]:])).Decode(&queries) != nil {
 		return nil
 	}
 	for i, query := range queries {

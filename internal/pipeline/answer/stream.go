@@ -29,6 +29,9 @@ type outcome struct {
 	input, output int
 	refused       bool // the model refused to answer
 	truncated     bool
+	calls         toolCalls
+	reasoning     []byte // some services want it back with the tool calls
+	accepted      bool   // the service began to respond, so it charges for the call
 }
 
 // stream reads one response, whether or not the server streams it.
@@ -63,8 +66,10 @@ type completion struct {
 }
 
 type part struct {
-	Content content `json:"content"`
-	Refusal string  `json:"refusal"`
+	Content   content         `json:"content"`
+	Refusal   string          `json:"refusal"`
+	Reasoning content         `json:"reasoning_content"`
+	ToolCalls []toolCallDelta `json:"tool_calls"`
 }
 
 // content is a string, or a list of parts whose text parts are concatenated.
@@ -177,6 +182,12 @@ func (s *stream) event(data []byte) error {
 			s.finish = choice.FinishReason
 		}
 		s.refused = s.refused || choice.Delta.Refusal != "" || choice.Message.Refusal != ""
+		if len(s.reasoning) < s.reader.maxBytes {
+			s.reasoning = append(s.reasoning, choice.Delta.Reasoning+choice.Message.Reasoning...)
+		}
+		if !s.calls.add(append(choice.Delta.ToolCalls, choice.Message.ToolCalls...)) {
+			return errStop
+		}
 		if text := string(choice.Delta.Content + choice.Message.Content); text != "" {
 			if err := s.reader.add(text); err != nil {
 				return err

@@ -1,11 +1,13 @@
 package answer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -55,23 +57,62 @@ type End struct {
 	Uncited   int  // statements without one
 	Truncated bool // the answer was truncated
 
-	Model         string // as reported by the service
-	Input, Output int    // tokens; 0 if not reported
+	Unread int    // required passages that the model did not get
+	Model  string // as reported by the service
+}
+
+// maxParts is the most calls in which the model reads required passages.
+const maxParts = 10
+
+// Budget returns how many bytes of passages the model reads in one call, and how many a question should require at most.
+func (w *Writer) Budget() (prompt, required int) {
+	const fullParts = 6 // leaves room for the passages' headers
+	return w.config.MaxPrompt, fullParts * w.config.MaxPrompt
 }
 
 // Write generates an answer and passes each complete statement to emit. An error from emit stops
 // the answer and is returned. Other errors are a *[pipeline.Error], a *[breaker.Error] if the
 // model was not called, or the context's error.
 //
-// If the prompt exceeds the model's context window, Write halves it and tries again.
+// Required passages that exceed the prompt are read in parts, each of which adds its statements.
 func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) error) (End, error) {
+	q.Usage = cmp.Or(q.Usage, &Usage{})
+	all, checker, limit, before := End{Refused: true}, newFigureChecker(q), q.MaxTokens, q.Usage.Output
+	for offset, parts := 0, 1; ; parts++ {
+		separate := all.Cited+all.Uncited > 0
+		end, given, err := w.writePart(ctx, q, func(s Statement) error {
+			s.Passages = slices.Clone(s.Passages)
+			for i := range s.Passages {
+				s.Passages[i] += offset
+			}
+			if s.Unsupported = checker.unsupported(s); separate {
+				s.Text, separate = "\n\n"+s.Text, false
+			}
+			return emit(s)
+		})
+		if err != nil {
+			return End{}, err
+		}
+		offset, q.Passages, q.Required, q.continues = offset+given, q.Passages[given:], q.Required-given, true
+		all = End{Refused: all.Refused && end.Refused, Cited: all.Cited + end.Cited, Uncited: all.Uncited + end.Uncited,
+			Truncated: all.Truncated || end.Truncated, Unread: max(q.Required, 0), Model: end.Model}
+		q.MaxTokens = limit - int(q.Usage.Output-before)
+		if all.Unread == 0 || parts == maxParts || limit > 0 && q.MaxTokens <= 0 || !q.Usage.allows(1) {
+			return all, nil
+		}
+	}
+}
+
+// writePart answers from the first passages, and returns their number. If the prompt exceeds the model's context window,
+// it halves the prompt and tries again.
+func (w *Writer) writePart(ctx context.Context, q Question, emit func(Statement) error) (End, int, error) {
 	for maxPrompt := w.config.MaxPrompt; ; {
 		mark := newMark()
 		messages, given := prompt(q, mark, maxPrompt)
 		end, err := w.write(ctx, q, mark, messages, given, emit)
 		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content)) / 2
 		if !exceedsContext(err) || maxPrompt < minPromptLimit {
-			return end, err
+			return end, given, err
 		}
 	}
 }
@@ -98,7 +139,7 @@ func (w *Writer) write(ctx context.Context, q Question, mark string, messages []
 			emitErr = emit(s)
 			return emitErr
 		}}
-		got, err = w.negotiateAndSend(ctx, messages, maxTokens, r)
+		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
 		return err
 	})
 	if emitErr != nil {
@@ -111,7 +152,7 @@ func (w *Writer) write(ctx context.Context, q Question, mark string, messages []
 		return End{}, err
 	}
 	return End{Refused: r.refused || got.refused && r.emitted == 0, Cited: r.cited, Uncited: r.emitted - r.cited, Truncated: r.truncated || got.truncated,
-		Model: got.model, Input: got.input, Output: got.output}, nil
+		Model: got.model}, nil
 }
 
 // conclude learns the model's style from an answer, and returns an error if there is no usable answer.
@@ -153,13 +194,14 @@ func isOutage(err error) bool {
 
 // request has the fields of all variants.
 type request struct {
-	Model               string         `json:"model"`
-	Messages            []message      `json:"messages"`
-	Stream              bool           `json:"stream"`
-	StreamOptions       *streamOptions `json:"stream_options,omitempty"`
-	MaxTokens           int            `json:"max_tokens,omitempty"`
-	MaxCompletionTokens int            `json:"max_completion_tokens,omitempty"`
-	Temperature         float64        `json:"temperature,omitempty"`
+	Model               string           `json:"model"`
+	Messages            []message        `json:"messages"`
+	Tools               []toolDefinition `json:"tools,omitempty"`
+	Stream              bool             `json:"stream"`
+	StreamOptions       *streamOptions   `json:"stream_options,omitempty"`
+	MaxTokens           int              `json:"max_tokens,omitempty"`
+	MaxCompletionTokens int              `json:"max_completion_tokens,omitempty"`
+	Temperature         float64          `json:"temperature,omitempty"`
 }
 
 type streamOptions struct {
@@ -188,14 +230,16 @@ var requests = []func(r request, maxTokens int) request{
 // negotiateAndSend sends the messages. It tries the next variant after a rejection, until a request
 // has succeeded. After that it does so only if the service names an unsupported parameter, as when
 // an alias has moved to another model.
-func (w *Writer) negotiateAndSend(ctx context.Context, messages []message, maxTokens int, r *reader) (outcome, error) {
+func (w *Writer) negotiateAndSend(ctx context.Context, req request, maxTokens int, r *reader, used *Usage) (outcome, error) {
+	req.Model = w.config.Model
 	settled, form := w.variantKnown.Load(), int(w.variant.Load())
 	for tried := 1; ; tried, form = tried+1, (form+1)%len(requests) {
-		body, err := json.Marshal(requests[form](request{Model: w.config.Model, Messages: messages}, maxTokens))
+		body, err := json.Marshal(requests[form](req, maxTokens))
 		if err != nil {
 			return outcome{}, fmt.Errorf("encode request: %w", err)
 		}
 		got, err := w.send(ctx, body, r)
+		used.add(got, len(body), r.read, maxTokens)
 		status, refused := errors.AsType[*service.StatusError](err)
 		switch {
 		case err == nil:
@@ -228,13 +272,14 @@ func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, 
 	defer watchdog.Stop()
 	resp, err := w.client.Send(parent, ctx, body)
 	if err != nil {
-		return outcome{}, err
+		return outcome{accepted: ctx.Err() != nil}, err // a service works on a request that is abandoned
 	}
 	defer func() { _ = resp.Body.Close() }()
 	s := stream{client: w.client, reader: r, resetIdle: func(d time.Duration) { watchdog.Reset(min(d, w.config.IdleTimeout)) }, idleTimeout: w.config.IdleTimeout}
+	s.accepted = true
 	err = s.read(resp)
 	if s.broken != nil && s.finish == "" {
-		return outcome{}, w.client.TransportError(parent, ctx, s.broken)
+		return s.outcome, w.client.TransportError(parent, ctx, s.broken)
 	}
 	if err == nil || errors.Is(err, errStop) {
 		err = nil

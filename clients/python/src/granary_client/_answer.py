@@ -21,6 +21,8 @@ class Statement:
     """Markdown, with its trailing white space."""
     sources: list[v1.Hit]
     """The hits that it cites. Without any, the statement may be a hallucination."""
+    unsupported_figures: list[str] = field(default_factory=list)
+    """Its numbers, dates and quotations that the sources do not support."""
 
 
 @dataclass
@@ -33,6 +35,8 @@ class Answer:
     statements: list[Statement] = field(default_factory=list)
     end: v1.AnswerEnd | None = None
     """The outcome, truncation and token usage. None until the answer is complete."""
+    steps: list[v1.ResearchStep] = field(default_factory=list)
+    """The tool calls, with ``research=True``."""
 
     @property
     def text(self) -> str:
@@ -57,11 +61,14 @@ def turns(history: History) -> list[v1.Turn]:
 
 def extend(answer: Answer, message: v1.AskResponse) -> Statement | None:
     """Adds a message of the stream to an answer, and returns its statement if it has one."""
+    if message.step is not None:
+        answer.steps.append(message.step)
     if message.found is not None:
         answer.hits = message.found.hits
     if message.end is not None:
         answer.end = message.end
     if message.statement is None:
         return None
-    answer.statements.append(Statement(message.statement.text, [answer.hits[c.hit - 1] for c in message.statement.citations]))
+    sources = [answer.hits[c.hit - 1] for c in message.statement.citations]
+    answer.statements.append(Statement(message.statement.text, sources, message.statement.unsupported_figures))
     return answer.statements[-1]

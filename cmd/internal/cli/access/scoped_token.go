@@ -32,6 +32,7 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 	filters := f.StringArray("filter", nil, "filter expression that hides all other documents")
 	f.StringSliceVar(&scope.AllowedOrigins, "origin", nil, "web origin that requests must come from (repeatable) (default: any)")
 	f.Int32Var(&scope.CallsPerMinute, "rate-limit", 0, "calls per minute (default 120)")
+	f.BoolVar(&scope.Research, "research", false, "allow answers in research mode")
 	ttl := f.Duration("ttl", 10*time.Minute, "lifetime of the token, up to 24h")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 		switch {

@@ -16,6 +16,9 @@ import (
 // Setting is a configuration setting that has a flag of its own.
 type Setting struct{ Flag, Path, usage string }
 
+// ResearchSetting is the one retrieval setting that searches ignore, so they have no flag for it.
+const ResearchSetting = "retrieval.research"
+
 // SettingFlags are the settings by flag. Bounds are the server's to check.
 func SettingFlags() []Setting {
 	return []Setting{
@@ -37,6 +40,7 @@ func SettingFlags() []Setting {
 		{"half-life-days", "retrieval.recency_half_life_days", "age in days at which the recency boost is halved"},
 		{"date-key", "retrieval.date_key", "metadata key that holds a document's date"},
 		{"prefer-latest", "retrieval.prefer_latest", `rank editions by date if the query asks for the "latest"; --prefer-latest=false disables it`},
+		{"research", ResearchSetting, "answer in research mode: the LLM searches and reads in several steps"},
 	}
 }
 
@@ -50,7 +54,7 @@ type Settings struct {
 func AddSettings(cmd *cobra.Command, prefix string) *Settings {
 	s := &Settings{Config: &granaryv1.Config{}}
 	for _, f := range SettingFlags() {
-		if strings.HasPrefix(f.Path, prefix) {
+		if strings.HasPrefix(f.Path, prefix) && (f.Path != ResearchSetting || prefix == "") {
 			flag := cmd.Flags().VarPF(&settingValue{to: s, path: f.Path}, f.Flag, "", f.usage)
 			if flag.Value.Type() == "bool" {
 				flag.NoOptDefVal = "true"

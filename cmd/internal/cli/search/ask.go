@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,20 +28,23 @@ func NewAskCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Answer a question from a knowledge base, with citations (RAG)",
 		Long: `Searches the knowledge base and has the server's LLM write an answer from the results. Each sentence
 is followed by the numbers of the passages it cites, or by "(no source)". The cited passages are
-listed below the answer. If no passage answers the question, the closest matches are listed instead.`,
+listed below the answer. If no passage answers the question, the closest matches are listed instead.
+Figures that the cited passages do not support are marked "not in the source".`,
 		Example: `  granary ask handbook "how do I take parental leave?"
   granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027' --top 20
+  granary ask handbook "who leads the team that owns billing?" --research
   granary ask handbook,tickets:0.5 "why does the VPN drop?"
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
 		Args: cmdutil.MinArgs("KB", "QUESTION"),
 	})
-	req := &granaryv1.AskRequest{}
+	req := &granaryv1.AskRequest{Steps: true}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
 	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
 	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
 	cmd.Flags().StringVar(&req.Style, "style", "", "instructions for the style of the answer, such as \"two sentences\"")
 	cmd.Flags().BoolVar(&req.AllowDoubtful, "allow-doubtful", false, "no effect: the LLM is called whenever the search has results")
 	addVectorFlag(cmd.Flags(), &req.Vector)
+	research := cmd.Flags().Bool("research", false, "let the LLM search and read in several steps (default: the setting retrieval.research)")
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
 	set := cmdutil.AddSettings(cmd, "retrieval.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
@@ -49,6 +53,9 @@ listed below the answer. If no passage answers the question, the closest matches
 		}
 		req.Question = strings.Join(args[1:], " ")
 		req.Retrieval, req.AsUser = set.Config.GetRetrieval(), user()
+		if cmd.Flags().Changed("research") {
+			req.Research = research
+		}
 		wait := idleTimeout
 		if cmd.Flags().Changed("timeout") {
 			wait = s.Timeout
@@ -91,6 +98,9 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 	switch {
 	case r.JSON:
 		return r.Message(m)
+	case m.GetStep() != nil:
+		step := m.GetStep()
+		r.Notef("%s (%s)", output.OneLine(step.GetDescription()), cmp.Or(output.OneLine(step.GetError()), output.Plural(int(step.GetPassageCount()), "passage")))
 	case m.GetFound() != nil:
 		nameKnowledgeBases(m.GetFound())
 		noteFailures(r.Printer, m.GetFound())
@@ -116,6 +126,10 @@ func (r *reply) statement(s *granaryv1.AnswerStatement) {
 	if s.GetUncited() {
 		marks = "(no source)"
 	}
+	marks = r.Paint(output.Cyan, marks)
+	if figures := s.GetUnsupportedFigures(); len(figures) > 0 {
+		marks += r.Paint(output.Red, " (not in the source: "+output.OneLine(strings.Join(figures, "; "))+")")
+	}
 	if strings.HasSuffix(said, "```") || strings.HasSuffix(said, "|") {
 		between = "\n"
 	}
@@ -124,7 +138,7 @@ func (r *reply) statement(s *granaryv1.AnswerStatement) {
 	}
 	behind := text[len(strings.TrimRight(text, " \t\n")):]
 	r.joined = behind == ""
-	r.Printf("%s%s%s%s", said, between, r.Paint(output.Cyan, marks), behind)
+	r.Printf("%s%s%s%s", said, between, marks, behind)
 }
 
 // cite returns the number of a hit.
@@ -145,6 +159,9 @@ func (r *reply) end(e *granaryv1.AnswerEnd) {
 	}
 	if e.GetMessage() != "" {
 		r.Notef("note: %s", output.OneLine(e.GetMessage()))
+	}
+	if e.GetResearch() {
+		r.Notef("%s, %d tokens", output.Plural(int(e.GetStepCount()), "step"), e.GetInputTokens()+e.GetOutputTokens())
 	}
 	if e.GetOutcome() == granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
 		for i := range r.hits {

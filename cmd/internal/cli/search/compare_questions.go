@@ -60,7 +60,7 @@ func resolveDocuments(ctx context.Context, s *cmdutil.Session, out *output.Print
 			if ids[name] == "" {
 				id, err := s.DocumentID(ctx, base, name)
 				if noSuchDocument(err) {
-					out.Notef("note: the expected document %q does not exist, so neither side can find it", name)
+					out.Notef("note: the expected document %q does not exist, so it cannot be found", name)
 					id, err = name, nil
 				}
 				if err != nil {

@@ -181,6 +181,10 @@ func hitName(h *granaryv1.Hit) string {
 
 // hitPlace says where in its document a hit is.
 func hitPlace(h *granaryv1.Hit) []string {
+	if h.GetDocument() == "" { // a count, which its first line states
+		first, _, _ := strings.Cut(h.GetText(), "\n")
+		return []string{output.OneLine(first)}
+	}
 	var parts []string
 	if len(h.GetHeadings()) > 0 {
 		parts = append(parts, output.OneLine(strings.Join(h.GetHeadings(), " › ")))

@@ -39,8 +39,9 @@ func nameKnowledgeBases(res *granaryv1.SearchResponse) {
 		return
 	}
 	for _, h := range res.GetHits() {
-		kb, _, _ := strings.Cut(resource.KBID(h.GetDocument()), "/")
-		h.DisplayName = kb + ": " + hitName(h)
+		if kb, _, _ := strings.Cut(resource.KBID(h.GetDocument()), "/"); kb != "" {
+			h.DisplayName = kb + ": " + hitName(h)
+		}
 	}
 }
 

@@ -20,9 +20,21 @@ type Request struct {
 	Model     string
 	Stream    bool
 	MaxTokens int `json:"max_tokens"`
-	Messages  []struct{ Role, Content string }
+	Messages  []Message
+	Tools     []struct{ Function struct{ Name string } }
 
 	Header http.Header `json:"-"`
+}
+
+// Message is a message of a request.
+type Message struct {
+	Role, Content string
+	ToolCallID    string `json:"tool_call_id"`
+	ToolCalls     []struct {
+		ID       string
+		Function struct{ Name, Arguments string }
+		Extra    json.RawMessage `json:"extra_content"`
+	} `json:"tool_calls"`
 }
 
 // Prompt returns all messages of the request as one text.
@@ -109,6 +121,12 @@ func Piece(w http.ResponseWriter, text string) {
 		return // marshaling a string cannot fail
 	}
 	Event(w, `{"model":"small-1","choices":[{"index":0,"delta":{"content":`+string(data)+`},"finish_reason":null}]}`)
+}
+
+// ToolCall sends the tool call with an index. Its arguments need not be valid.
+func ToolCall(w http.ResponseWriter, index int, name, arguments string) {
+	function, _ := json.Marshal(map[string]string{"name": name, "arguments": arguments}) // cannot fail
+	Event(w, fmt.Sprintf(`{"choices":[{"index":0,"delta":{"tool_calls":[{"index":%d,"id":"c%[1]d","type":"function","function":%s}]}}]}`, index, function))
 }
 
 // End ends a stream correctly.

@@ -775,8 +775,10 @@ type TokenScope struct {
 	AllowedOrigins []string `protobuf:"bytes,5,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`
 	// The token's rate limit. Default: 120.
 	CallsPerMinute int32 `protobuf:"varint,6,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Allows research mode in Ask, which uses several times the LLM tokens of a default answer.
+	Research      bool `protobuf:"varint,320,opt,name=research,proto3" json:"research,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TokenScope) Reset() {
@@ -849,6 +851,13 @@ func (x *TokenScope) GetCallsPerMinute() int32 {
 		return x.CallsPerMinute
 	}
 	return 0
+}
+
+func (x *TokenScope) GetResearch() bool {
+	if x != nil {
+		return x.Research
+	}
+	return false
 }
 
 type CreateScopedTokenRequest struct {
@@ -1877,7 +1886,7 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x13RevokeApiKeyRequest\x125\n" +
 	"\x04name\x18\x01 \x01(\tB!\xbaH\x1er\x1c\x10\x01\x18(2\x16^(apiKeys/)?[a-z0-9]+$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xd9\x02\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xf6\x02\n" +
 	"\n" +
 	"TokenScope\x12n\n" +
 	"\x0fknowledge_bases\x18\x01 \x03(\tBE\xbaHB\x92\x01?\b\x01\x10 \"9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0eknowledgeBases\x12\x1c\n" +
@@ -1885,7 +1894,8 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\tB\x12\xbaH\x0f\x92\x01\f\x10\xe8\a\"\ar\x05\x10\x01(\xfa\x01R\x06groups\x12 \n" +
 	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x128\n" +
 	"\x0fallowed_origins\x18\x05 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10 \"\x05r\x03(\xac\x02R\x0eallowedOrigins\x125\n" +
-	"\x10calls_per_minute\x18\x06 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\"\x8f\x01\n" +
+	"\x10calls_per_minute\x18\x06 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x12\x1b\n" +
+	"\bresearch\x18\xc0\x02 \x01(\bR\bresearch\"\x8f\x01\n" +
 	"\x18CreateScopedTokenRequest\x124\n" +
 	"\x05scope\x18\x01 \x01(\v2\x16.granary.v1.TokenScopeB\x06\xbaH\x03\xc8\x01\x01R\x05scope\x12=\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x10\xbaH\r\xaa\x01\n" +

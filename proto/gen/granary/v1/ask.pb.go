@@ -10,6 +10,7 @@ import (
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -111,8 +112,17 @@ type AskRequest struct {
 	PreviousAnswerId string `protobuf:"bytes,131,opt,name=previous_answer_id,json=previousAnswerId,proto3" json:"previous_answer_id,omitempty"`
 	// Answers from up to 16 knowledge bases, as in SearchRequest.
 	KnowledgeBases []*SearchTarget `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Research mode: the LLM searches and reads in several steps before it answers. Default: the
+	// setting retrieval.research.
+	Research *bool `protobuf:"varint,320,opt,name=research,proto3,oneof" json:"research,omitempty"`
+	// Streams the steps also if it is the setting, not this request, that turns research mode on.
+	Steps bool `protobuf:"varint,321,opt,name=steps,proto3" json:"steps,omitempty"`
+	// Marks a test question, which is excluded from analytics, as in SearchRequest.
+	Trial bool `protobuf:"varint,322,opt,name=trial,proto3" json:"trial,omitempty"`
+	// With store only: your own data, which GetAnswer returns.
+	ClientData    string `protobuf:"bytes,323,opt,name=client_data,json=clientData,proto3" json:"client_data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AskRequest) Reset() {
@@ -250,6 +260,34 @@ func (x *AskRequest) GetKnowledgeBases() []*SearchTarget {
 	return nil
 }
 
+func (x *AskRequest) GetResearch() bool {
+	if x != nil && x.Research != nil {
+		return *x.Research
+	}
+	return false
+}
+
+func (x *AskRequest) GetSteps() bool {
+	if x != nil {
+		return x.Steps
+	}
+	return false
+}
+
+func (x *AskRequest) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
+func (x *AskRequest) GetClientData() string {
+	if x != nil {
+		return x.ClientData
+	}
+	return ""
+}
+
 // One turn of a conversation: a question and its answer.
 type Turn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -310,6 +348,7 @@ type AskResponse struct {
 	//	*AskResponse_Found
 	//	*AskResponse_Statement
 	//	*AskResponse_End
+	//	*AskResponse_Step
 	Item isAskResponse_Item `protobuf_oneof:"item"`
 	// With found only: the queries that were searched for.
 	Queries []string `protobuf:"bytes,130,rep,name=queries,proto3" json:"queries,omitempty"`
@@ -383,6 +422,15 @@ func (x *AskResponse) GetEnd() *AnswerEnd {
 	return nil
 }
 
+func (x *AskResponse) GetStep() *ResearchStep {
+	if x != nil {
+		if x, ok := x.Item.(*AskResponse_Step); ok {
+			return x.Step
+		}
+	}
+	return nil
+}
+
 func (x *AskResponse) GetQueries() []string {
 	if x != nil {
 		return x.Queries
@@ -402,7 +450,8 @@ type isAskResponse_Item interface {
 }
 
 type AskResponse_Found struct {
-	// The hits given to the LLM as context. They come from up to four searches.
+	// The passages given to the LLM as context. A hit without a document is a list or count of
+	// documents, and has only a display name and a text.
 	Found *SearchResponse `protobuf:"bytes,1,opt,name=found,proto3,oneof"`
 }
 
@@ -414,11 +463,17 @@ type AskResponse_End struct {
 	End *AnswerEnd `protobuf:"bytes,3,opt,name=end,proto3,oneof"`
 }
 
+type AskResponse_Step struct {
+	Step *ResearchStep `protobuf:"bytes,320,opt,name=step,proto3,oneof"`
+}
+
 func (*AskResponse_Found) isAskResponse_Item() {}
 
 func (*AskResponse_Statement) isAskResponse_Item() {}
 
 func (*AskResponse_End) isAskResponse_Item() {}
+
+func (*AskResponse_Step) isAskResponse_Item() {}
 
 // One sentence, table or code block of an answer.
 type AnswerStatement struct {
@@ -429,9 +484,12 @@ type AnswerStatement struct {
 	// The sources that the LLM cited for this statement.
 	Citations []*Citation `protobuf:"bytes,2,rep,name=citations,proto3" json:"citations,omitempty"`
 	// The LLM cited no hit for this statement, so it may be a hallucination.
-	Uncited       bool `protobuf:"varint,3,opt,name=uncited,proto3" json:"uncited,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Uncited bool `protobuf:"varint,3,opt,name=uncited,proto3" json:"uncited,omitempty"`
+	// The numbers, dates and quotations of the statement that are not in its cited passages, and do not
+	// follow from them by rounding or simple arithmetic. Plain text. Uncited statements are not checked.
+	UnsupportedFigures []string `protobuf:"bytes,320,rep,name=unsupported_figures,json=unsupportedFigures,proto3" json:"unsupported_figures,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *AnswerStatement) Reset() {
@@ -485,12 +543,19 @@ func (x *AnswerStatement) GetUncited() bool {
 	return false
 }
 
+func (x *AnswerStatement) GetUnsupportedFigures() []string {
+	if x != nil {
+		return x.UnsupportedFigures
+	}
+	return nil
+}
+
 // A reference to a passage of a document.
 type Citation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Position of the hit in found.hits, starting at 1.
 	Hit int32 `protobuf:"varint,1,opt,name=hit,proto3" json:"hit,omitempty"`
-	// Format: knowledgeBases/{kb}/documents/{doc}.
+	// Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited.
 	Document string `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	Version  int64  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// Start and end of the passage, as byte offsets into the document's extracted text.
@@ -577,17 +642,26 @@ func (x *Citation) GetPage() int32 {
 type AnswerEnd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Outcome AnswerOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
-	// Human-readable explanation, if the question was not answered.
+	// Human-readable explanation, if the question was not answered or the answer is partial.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The answer was truncated at the length limit.
 	CutShort bool `protobuf:"varint,3,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"`
 	// The model name that the LLM reported. Empty if the LLM was not called.
 	Model string `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`
-	// Token usage (input_tokens and output_tokens). 0 if the LLM does not report it.
-	InputTokens   int64 `protobuf:"varint,5,opt,name=input_tokens,json=inputTokens,proto3" json:"input_tokens,omitempty"`
-	OutputTokens  int64 `protobuf:"varint,6,opt,name=output_tokens,json=outputTokens,proto3" json:"output_tokens,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Token usage (input_tokens and output_tokens) of all LLM calls for this answer.
+	InputTokens  int64 `protobuf:"varint,5,opt,name=input_tokens,json=inputTokens,proto3" json:"input_tokens,omitempty"`
+	OutputTokens int64 `protobuf:"varint,6,opt,name=output_tokens,json=outputTokens,proto3" json:"output_tokens,omitempty"`
+	// The LLM did not get all that the question needs, for example because research reached a limit.
+	// Show message to the reader.
+	Partial bool `protobuf:"varint,320,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The answer was written in research mode.
+	Research bool `protobuf:"varint,321,opt,name=research,proto3" json:"research,omitempty"`
+	// Number of research steps.
+	StepCount int32 `protobuf:"varint,322,opt,name=step_count,json=stepCount,proto3" json:"step_count,omitempty"`
+	// The LLM did not report the usage of some call, which was estimated at four bytes per token.
+	TokensEstimated bool `protobuf:"varint,323,opt,name=tokens_estimated,json=tokensEstimated,proto3" json:"tokens_estimated,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AnswerEnd) Reset() {
@@ -662,12 +736,343 @@ func (x *AnswerEnd) GetOutputTokens() int64 {
 	return 0
 }
 
+func (x *AnswerEnd) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *AnswerEnd) GetResearch() bool {
+	if x != nil {
+		return x.Research
+	}
+	return false
+}
+
+func (x *AnswerEnd) GetStepCount() int32 {
+	if x != nil {
+		return x.StepCount
+	}
+	return 0
+}
+
+func (x *AnswerEnd) GetTokensEstimated() bool {
+	if x != nil {
+		return x.TokensEstimated
+	}
+	return false
+}
+
+// A completed tool call of research mode.
+type ResearchStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tool: query, read, grep, list_documents or list_facets. Empty if the LLM named an unknown one.
+	Tool string `protobuf:"bytes,1,opt,name=tool,proto3" json:"tool,omitempty"`
+	// What was done, as one line of plain text. It can quote the LLM.
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	// Number of passages that the tool returned.
+	PassageCount int32 `protobuf:"varint,3,opt,name=passage_count,json=passageCount,proto3" json:"passage_count,omitempty"`
+	// Why the call failed, as plain text. The LLM is told, and can try again.
+	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResearchStep) Reset() {
+	*x = ResearchStep{}
+	mi := &file_granary_v1_ask_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResearchStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResearchStep) ProtoMessage() {}
+
+func (x *ResearchStep) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_ask_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResearchStep.ProtoReflect.Descriptor instead.
+func (*ResearchStep) Descriptor() ([]byte, []int) {
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ResearchStep) GetTool() string {
+	if x != nil {
+		return x.Tool
+	}
+	return ""
+}
+
+func (x *ResearchStep) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *ResearchStep) GetPassageCount() int32 {
+	if x != nil {
+		return x.PassageCount
+	}
+	return 0
+}
+
+func (x *ResearchStep) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type GetAnswerRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The answer_id of AskResponse.
+	AnswerId string `protobuf:"bytes,1,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
+	// The as_user of the question, if it had one.
+	AsUser        *EndUser `protobuf:"bytes,2,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAnswerRequest) Reset() {
+	*x = GetAnswerRequest{}
+	mi := &file_granary_v1_ask_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAnswerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAnswerRequest) ProtoMessage() {}
+
+func (x *GetAnswerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_ask_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAnswerRequest.ProtoReflect.Descriptor instead.
+func (*GetAnswerRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *GetAnswerRequest) GetAnswerId() string {
+	if x != nil {
+		return x.AnswerId
+	}
+	return ""
+}
+
+func (x *GetAnswerRequest) GetAsUser() *EndUser {
+	if x != nil {
+		return x.AsUser
+	}
+	return nil
+}
+
+type GetAnswerResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The hits that citations refer to. Only cited hits are filled in, and without their text.
+	Found      *SearchResponse        `protobuf:"bytes,1,opt,name=found,proto3" json:"found,omitempty"`
+	Queries    []string               `protobuf:"bytes,2,rep,name=queries,proto3" json:"queries,omitempty"`
+	Statements []*AnswerStatement     `protobuf:"bytes,3,rep,name=statements,proto3" json:"statements,omitempty"`
+	End        *AnswerEnd             `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"`
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	// As in AskRequest.
+	ClientData    string `protobuf:"bytes,6,opt,name=client_data,json=clientData,proto3" json:"client_data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAnswerResponse) Reset() {
+	*x = GetAnswerResponse{}
+	mi := &file_granary_v1_ask_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAnswerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAnswerResponse) ProtoMessage() {}
+
+func (x *GetAnswerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_ask_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAnswerResponse.ProtoReflect.Descriptor instead.
+func (*GetAnswerResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *GetAnswerResponse) GetFound() *SearchResponse {
+	if x != nil {
+		return x.Found
+	}
+	return nil
+}
+
+func (x *GetAnswerResponse) GetQueries() []string {
+	if x != nil {
+		return x.Queries
+	}
+	return nil
+}
+
+func (x *GetAnswerResponse) GetStatements() []*AnswerStatement {
+	if x != nil {
+		return x.Statements
+	}
+	return nil
+}
+
+func (x *GetAnswerResponse) GetEnd() *AnswerEnd {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *GetAnswerResponse) GetCreateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreateTime
+	}
+	return nil
+}
+
+func (x *GetAnswerResponse) GetClientData() string {
+	if x != nil {
+		return x.ClientData
+	}
+	return ""
+}
+
+type DeleteAnswerRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The answer_id of AskResponse.
+	AnswerId string `protobuf:"bytes,1,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
+	// The as_user of the question, if it had one.
+	AsUser        *EndUser `protobuf:"bytes,2,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteAnswerRequest) Reset() {
+	*x = DeleteAnswerRequest{}
+	mi := &file_granary_v1_ask_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteAnswerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteAnswerRequest) ProtoMessage() {}
+
+func (x *DeleteAnswerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_ask_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteAnswerRequest.ProtoReflect.Descriptor instead.
+func (*DeleteAnswerRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DeleteAnswerRequest) GetAnswerId() string {
+	if x != nil {
+		return x.AnswerId
+	}
+	return ""
+}
+
+func (x *DeleteAnswerRequest) GetAsUser() *EndUser {
+	if x != nil {
+		return x.AsUser
+	}
+	return nil
+}
+
+type DeleteAnswerResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteAnswerResponse) Reset() {
+	*x = DeleteAnswerResponse{}
+	mi := &file_granary_v1_ask_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteAnswerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteAnswerResponse) ProtoMessage() {}
+
+func (x *DeleteAnswerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_ask_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteAnswerResponse.ProtoReflect.Descriptor instead.
+func (*DeleteAnswerResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_ask_proto_rawDescGZIP(), []int{10}
+}
+
 var File_granary_v1_ask_proto protoreflect.FileDescriptor
 
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xe6\x05\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf0\x06\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -687,44 +1092,82 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12\x15\n" +
 	"\x05store\x18\x82\x01 \x01(\bR\x05store\x126\n" +
 	"\x12previous_answer_id\x18\x83\x01 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10previousAnswerId\x12K\n" +
-	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\"P\n" +
+	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12 \n" +
+	"\bresearch\x18\xc0\x02 \x01(\bH\x00R\bresearch\x88\x01\x01\x12\x15\n" +
+	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x15\n" +
+	"\x05trial\x18\xc2\x02 \x01(\bR\x05trial\x12+\n" +
+	"\vclient_data\x18\xc3\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\n" +
+	"clientDataB\v\n" +
+	"\t_research\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xea\x01\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x9b\x02\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
-	"\x03end\x18\x03 \x01(\v2\x15.granary.v1.AnswerEndH\x00R\x03end\x12\x19\n" +
+	"\x03end\x18\x03 \x01(\v2\x15.granary.v1.AnswerEndH\x00R\x03end\x12/\n" +
+	"\x04step\x18\xc0\x02 \x01(\v2\x18.granary.v1.ResearchStepH\x00R\x04step\x12\x19\n" +
 	"\aqueries\x18\x82\x01 \x03(\tR\aqueries\x12\x1c\n" +
 	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerIdB\x06\n" +
-	"\x04item\"s\n" +
+	"\x04item\"\xa5\x01\n" +
 	"\x0fAnswerStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x122\n" +
 	"\tcitations\x18\x02 \x03(\v2\x14.granary.v1.CitationR\tcitations\x12\x18\n" +
-	"\auncited\x18\x03 \x01(\bR\auncited\"\x8e\x01\n" +
+	"\auncited\x18\x03 \x01(\bR\auncited\x120\n" +
+	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\x8e\x01\n" +
 	"\bCitation\x12\x10\n" +
 	"\x03hit\x18\x01 \x01(\x05R\x03hit\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\tR\bdocument\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x03R\aversion\x12\x14\n" +
 	"\x05start\x18\x04 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x03R\x03end\x12\x12\n" +
-	"\x04page\x18\x06 \x01(\x05R\x04page\"\xd5\x01\n" +
+	"\x04page\x18\x06 \x01(\x05R\x04page\"\xd9\x02\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
 	"\tcut_short\x18\x03 \x01(\bR\bcutShort\x12\x14\n" +
 	"\x05model\x18\x04 \x01(\tR\x05model\x12!\n" +
 	"\finput_tokens\x18\x05 \x01(\x03R\vinputTokens\x12#\n" +
-	"\routput_tokens\x18\x06 \x01(\x03R\foutputTokens*\x86\x01\n" +
+	"\routput_tokens\x18\x06 \x01(\x03R\foutputTokens\x12\x19\n" +
+	"\apartial\x18\xc0\x02 \x01(\bR\apartial\x12\x1b\n" +
+	"\bresearch\x18\xc1\x02 \x01(\bR\bresearch\x12\x1e\n" +
+	"\n" +
+	"step_count\x18\xc2\x02 \x01(\x05R\tstepCount\x12*\n" +
+	"\x10tokens_estimated\x18\xc3\x02 \x01(\bR\x0ftokensEstimated\"\x7f\n" +
+	"\fResearchStep\x12\x12\n" +
+	"\x04tool\x18\x01 \x01(\tR\x04tool\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12#\n" +
+	"\rpassage_count\x18\x03 \x01(\x05R\fpassageCount\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"h\n" +
+	"\x10GetAnswerRequest\x12&\n" +
+	"\tanswer_id\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\banswerId\x12,\n" +
+	"\aas_user\x18\x02 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xa3\x02\n" +
+	"\x11GetAnswerResponse\x120\n" +
+	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseR\x05found\x12\x18\n" +
+	"\aqueries\x18\x02 \x03(\tR\aqueries\x12;\n" +
+	"\n" +
+	"statements\x18\x03 \x03(\v2\x1b.granary.v1.AnswerStatementR\n" +
+	"statements\x12'\n" +
+	"\x03end\x18\x04 \x01(\v2\x15.granary.v1.AnswerEndR\x03end\x12;\n" +
+	"\vcreate_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"createTime\x12\x1f\n" +
+	"\vclient_data\x18\x06 \x01(\tR\n" +
+	"clientData\"k\n" +
+	"\x13DeleteAnswerRequest\x12&\n" +
+	"\tanswer_id\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\banswerId\x12,\n" +
+	"\aas_user\x18\x02 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\x16\n" +
+	"\x14DeleteAnswerResponse*\x86\x01\n" +
 	"\rAnswerOutcome\x12\x1e\n" +
 	"\x1aANSWER_OUTCOME_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ANSWER_OUTCOME_ANSWERED\x10\x01\x12\x1c\n" +
 	"\x18ANSWER_OUTCOME_NOT_FOUND\x10\x02\x12\x1a\n" +
-	"\x16ANSWER_OUTCOME_UNCITED\x10\x032R\n" +
+	"\x16ANSWER_OUTCOME_UNCITED\x10\x032\x8d\x02\n" +
 	"\n" +
 	"AskService\x12D\n" +
 	"\x03Ask\x12\x16.granary.v1.AskRequest\x1a\x17.granary.v1.AskResponse\"\n" +
-	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01\x12W\n" +
+	"\tGetAnswer\x12\x1c.granary.v1.GetAnswerRequest\x1a\x1d.granary.v1.GetAnswerResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x03P\x01\x90\x02\x01\x12`\n" +
+	"\fDeleteAnswer\x12\x1f.granary.v1.DeleteAnswerRequest\x1a .granary.v1.DeleteAnswerResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x03P\x01\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_ask_proto_rawDescOnce sync.Once
@@ -739,37 +1182,54 @@ func file_granary_v1_ask_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_ask_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_ask_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_granary_v1_ask_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_granary_v1_ask_proto_goTypes = []any{
-	(AnswerOutcome)(0),      // 0: granary.v1.AnswerOutcome
-	(*AskRequest)(nil),      // 1: granary.v1.AskRequest
-	(*Turn)(nil),            // 2: granary.v1.Turn
-	(*AskResponse)(nil),     // 3: granary.v1.AskResponse
-	(*AnswerStatement)(nil), // 4: granary.v1.AnswerStatement
-	(*Citation)(nil),        // 5: granary.v1.Citation
-	(*AnswerEnd)(nil),       // 6: granary.v1.AnswerEnd
-	(*RetrievalConfig)(nil), // 7: granary.v1.RetrievalConfig
-	(*EndUser)(nil),         // 8: granary.v1.EndUser
-	(*SearchTarget)(nil),    // 9: granary.v1.SearchTarget
-	(*SearchResponse)(nil),  // 10: granary.v1.SearchResponse
+	(AnswerOutcome)(0),            // 0: granary.v1.AnswerOutcome
+	(*AskRequest)(nil),            // 1: granary.v1.AskRequest
+	(*Turn)(nil),                  // 2: granary.v1.Turn
+	(*AskResponse)(nil),           // 3: granary.v1.AskResponse
+	(*AnswerStatement)(nil),       // 4: granary.v1.AnswerStatement
+	(*Citation)(nil),              // 5: granary.v1.Citation
+	(*AnswerEnd)(nil),             // 6: granary.v1.AnswerEnd
+	(*ResearchStep)(nil),          // 7: granary.v1.ResearchStep
+	(*GetAnswerRequest)(nil),      // 8: granary.v1.GetAnswerRequest
+	(*GetAnswerResponse)(nil),     // 9: granary.v1.GetAnswerResponse
+	(*DeleteAnswerRequest)(nil),   // 10: granary.v1.DeleteAnswerRequest
+	(*DeleteAnswerResponse)(nil),  // 11: granary.v1.DeleteAnswerResponse
+	(*RetrievalConfig)(nil),       // 12: granary.v1.RetrievalConfig
+	(*EndUser)(nil),               // 13: granary.v1.EndUser
+	(*SearchTarget)(nil),          // 14: granary.v1.SearchTarget
+	(*SearchResponse)(nil),        // 15: granary.v1.SearchResponse
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
 }
 var file_granary_v1_ask_proto_depIdxs = []int32{
-	7,  // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	12, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
 	2,  // 1: granary.v1.AskRequest.history:type_name -> granary.v1.Turn
-	8,  // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
-	9,  // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
-	10, // 4: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
+	13, // 2: granary.v1.AskRequest.as_user:type_name -> granary.v1.EndUser
+	14, // 3: granary.v1.AskRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
+	15, // 4: granary.v1.AskResponse.found:type_name -> granary.v1.SearchResponse
 	4,  // 5: granary.v1.AskResponse.statement:type_name -> granary.v1.AnswerStatement
 	6,  // 6: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
-	5,  // 7: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	0,  // 8: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	1,  // 9: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	3,  // 10: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	10, // [10:11] is the sub-list for method output_type
-	9,  // [9:10] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	7,  // 7: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
+	5,  // 8: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
+	0,  // 9: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	13, // 10: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	15, // 11: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
+	4,  // 12: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	6,  // 13: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
+	16, // 14: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
+	13, // 15: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	1,  // 16: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	8,  // 17: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
+	10, // 18: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
+	3,  // 19: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	9,  // 20: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
+	11, // 21: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
+	19, // [19:22] is the sub-list for method output_type
+	16, // [16:19] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }
@@ -781,10 +1241,12 @@ func file_granary_v1_ask_proto_init() {
 	file_granary_v1_config_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_init()
+	file_granary_v1_ask_proto_msgTypes[0].OneofWrappers = []any{}
 	file_granary_v1_ask_proto_msgTypes[2].OneofWrappers = []any{
 		(*AskResponse_Found)(nil),
 		(*AskResponse_Statement)(nil),
 		(*AskResponse_End)(nil),
+		(*AskResponse_Step)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -792,7 +1254,7 @@ func file_granary_v1_ask_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_ask_proto_rawDesc), len(file_granary_v1_ask_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -10,6 +10,7 @@ import (
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -312,7 +313,12 @@ type ListFacetsRequest struct {
 	// Counts only documents that this user may see, as in SearchRequest.
 	AsUser *EndUser `protobuf:"bytes,7,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
 	// The embedding of the query, as in SearchRequest.
-	Vector        []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
+	Vector []float32 `protobuf:"fixed32,340,rep,packed,name=vector,proto3" json:"vector,omitempty"`
+	// Counts only documents that have all of these words, in any inflection, in their text, title or
+	// name. Unlike with query, the counts are exact.
+	Words string `protobuf:"bytes,320,opt,name=words,proto3" json:"words,omitempty"`
+	// Also lists up to this many of the counted documents.
+	MaxDocuments  int32 `protobuf:"varint,321,opt,name=max_documents,json=maxDocuments,proto3" json:"max_documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,6 +409,20 @@ func (x *ListFacetsRequest) GetVector() []float32 {
 	return nil
 }
 
+func (x *ListFacetsRequest) GetWords() string {
+	if x != nil {
+		return x.Words
+	}
+	return ""
+}
+
+func (x *ListFacetsRequest) GetMaxDocuments() int32 {
+	if x != nil {
+		return x.MaxDocuments
+	}
+	return 0
+}
+
 type ListFacetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One facet per field, in the order of the request.
@@ -414,7 +434,9 @@ type ListFacetsResponse struct {
 	// The request named no fields, and there are more metadata keys than the response lists.
 	MoreFields bool `protobuf:"varint,4,opt,name=more_fields,json=moreFields,proto3" json:"more_fields,omitempty"`
 	// The search for the query reached the limit of 100 hits, so the counts are lower bounds.
-	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	// With max_documents only: the newest documents by their own date, then those without one.
+	Documents     []*CountedDocument `protobuf:"bytes,320,rep,name=documents,proto3" json:"documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +504,13 @@ func (x *ListFacetsResponse) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *ListFacetsResponse) GetDocuments() []*CountedDocument {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
 }
 
 // The values of one field, with the number of documents that have each.
@@ -630,12 +659,91 @@ func (x *FacetValue) GetFilter() string {
 	return ""
 }
 
+// A searchable document that facets have counted.
+type CountedDocument struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{kb}/documents/{doc}.
+	Document    string `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Title       string `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
+	Version     int64  `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The document's own date, if it has one.
+	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountedDocument) Reset() {
+	*x = CountedDocument{}
+	mi := &file_granary_v1_browse_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountedDocument) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountedDocument) ProtoMessage() {}
+
+func (x *CountedDocument) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_browse_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountedDocument.ProtoReflect.Descriptor instead.
+func (*CountedDocument) Descriptor() ([]byte, []int) {
+	return file_granary_v1_browse_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *CountedDocument) GetDocument() string {
+	if x != nil {
+		return x.Document
+	}
+	return ""
+}
+
+func (x *CountedDocument) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *CountedDocument) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *CountedDocument) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *CountedDocument) GetDocumentTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DocumentTime
+	}
+	return nil
+}
+
 var File_granary_v1_browse_proto protoreflect.FileDescriptor
 
 const file_granary_v1_browse_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/browse.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgranary/v1/access_rule.proto\"\x86\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\"\x86\x02\n" +
 	"\x0eSuggestRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1e\n" +
 	"\x05query\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x05query\x12\x1f\n" +
@@ -651,7 +759,7 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.granary.v1.SuggestionKindR\x04kind\x12\x1a\n" +
 	"\bdocument\x18\x03 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x04 \x01(\tR\vdisplayName\x12\x14\n" +
-	"\x05chunk\x18\x05 \x01(\x05R\x05chunk\"\x8d\x03\n" +
+	"\x05chunk\x18\x05 \x01(\x05R\x05chunk\"\xdf\x03\n" +
 	"\x11ListFacetsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12'\n" +
 	"\x06fields\x18\x02 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10@\"\x05r\x03\x18\xa0\x01R\x06fields\x12 \n" +
@@ -662,14 +770,17 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"\x05query\x18\x05 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05query\x12+\n" +
 	"\fvalue_prefix\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\vvaluePrefix\x12,\n" +
 	"\aas_user\x18\a \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12\"\n" +
-	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\"\xbd\x01\n" +
+	"\x06vector\x18\xd4\x02 \x03(\x02B\t\xbaH\x06\x92\x01\x03\x10\x80 R\x06vector\x12\x1f\n" +
+	"\x05words\x18\xc0\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\x04R\x05words\x12/\n" +
+	"\rmax_documents\x18\xc1\x02 \x01(\x05B\t\xbaH\x06\x1a\x04\x18d(\x00R\fmaxDocuments\"\xf9\x01\n" +
 	"\x12ListFacetsResponse\x12)\n" +
 	"\x06facets\x18\x01 \x03(\v2\x11.granary.v1.FacetR\x06facets\x12%\n" +
 	"\x0edocument_count\x18\x02 \x01(\x05R\rdocumentCount\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12\x1f\n" +
 	"\vmore_fields\x18\x04 \x01(\bR\n" +
 	"moreFields\x12\x18\n" +
-	"\apartial\x18\x05 \x01(\bR\apartial\"\xab\x01\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\x12:\n" +
+	"\tdocuments\x18\xc0\x02 \x03(\v2\x1b.granary.v1.CountedDocumentR\tdocuments\"\xab\x01\n" +
 	"\x05Facet\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12.\n" +
 	"\x06values\x18\x02 \x03(\v2\x16.granary.v1.FacetValueR\x06values\x12%\n" +
@@ -681,7 +792,13 @@ const file_granary_v1_browse_proto_rawDesc = "" +
 	"FacetValue\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\tR\x05value\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter*\x83\x01\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\"\xc1\x01\n" +
+	"\x0fCountedDocument\x12\x1a\n" +
+	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
+	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x14\n" +
+	"\x05title\x18\x03 \x01(\tR\x05title\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x03R\aversion\x12?\n" +
+	"\rdocument_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime*\x83\x01\n" +
 	"\x0eSuggestionKind\x12\x1f\n" +
 	"\x1bSUGGESTION_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SUGGESTION_KIND_TITLE\x10\x01\x12\x18\n" +
@@ -701,30 +818,34 @@ func file_granary_v1_browse_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_browse_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_browse_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_granary_v1_browse_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_granary_v1_browse_proto_goTypes = []any{
-	(SuggestionKind)(0),        // 0: granary.v1.SuggestionKind
-	(*SuggestRequest)(nil),     // 1: granary.v1.SuggestRequest
-	(*SuggestResponse)(nil),    // 2: granary.v1.SuggestResponse
-	(*Suggestion)(nil),         // 3: granary.v1.Suggestion
-	(*ListFacetsRequest)(nil),  // 4: granary.v1.ListFacetsRequest
-	(*ListFacetsResponse)(nil), // 5: granary.v1.ListFacetsResponse
-	(*Facet)(nil),              // 6: granary.v1.Facet
-	(*FacetValue)(nil),         // 7: granary.v1.FacetValue
-	(*EndUser)(nil),            // 8: granary.v1.EndUser
+	(SuggestionKind)(0),           // 0: granary.v1.SuggestionKind
+	(*SuggestRequest)(nil),        // 1: granary.v1.SuggestRequest
+	(*SuggestResponse)(nil),       // 2: granary.v1.SuggestResponse
+	(*Suggestion)(nil),            // 3: granary.v1.Suggestion
+	(*ListFacetsRequest)(nil),     // 4: granary.v1.ListFacetsRequest
+	(*ListFacetsResponse)(nil),    // 5: granary.v1.ListFacetsResponse
+	(*Facet)(nil),                 // 6: granary.v1.Facet
+	(*FacetValue)(nil),            // 7: granary.v1.FacetValue
+	(*CountedDocument)(nil),       // 8: granary.v1.CountedDocument
+	(*EndUser)(nil),               // 9: granary.v1.EndUser
+	(*timestamppb.Timestamp)(nil), // 10: google.protobuf.Timestamp
 }
 var file_granary_v1_browse_proto_depIdxs = []int32{
-	8, // 0: granary.v1.SuggestRequest.as_user:type_name -> granary.v1.EndUser
-	3, // 1: granary.v1.SuggestResponse.suggestions:type_name -> granary.v1.Suggestion
-	0, // 2: granary.v1.Suggestion.kind:type_name -> granary.v1.SuggestionKind
-	8, // 3: granary.v1.ListFacetsRequest.as_user:type_name -> granary.v1.EndUser
-	6, // 4: granary.v1.ListFacetsResponse.facets:type_name -> granary.v1.Facet
-	7, // 5: granary.v1.Facet.values:type_name -> granary.v1.FacetValue
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	9,  // 0: granary.v1.SuggestRequest.as_user:type_name -> granary.v1.EndUser
+	3,  // 1: granary.v1.SuggestResponse.suggestions:type_name -> granary.v1.Suggestion
+	0,  // 2: granary.v1.Suggestion.kind:type_name -> granary.v1.SuggestionKind
+	9,  // 3: granary.v1.ListFacetsRequest.as_user:type_name -> granary.v1.EndUser
+	6,  // 4: granary.v1.ListFacetsResponse.facets:type_name -> granary.v1.Facet
+	8,  // 5: granary.v1.ListFacetsResponse.documents:type_name -> granary.v1.CountedDocument
+	7,  // 6: granary.v1.Facet.values:type_name -> granary.v1.FacetValue
+	10, // 7: granary.v1.CountedDocument.document_time:type_name -> google.protobuf.Timestamp
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_browse_proto_init() }
@@ -739,7 +860,7 @@ func file_granary_v1_browse_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_browse_proto_rawDesc), len(file_granary_v1_browse_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

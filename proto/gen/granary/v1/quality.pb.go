@@ -1227,8 +1227,10 @@ type TestRun struct {
 	FallbackCount int32 `protobuf:"varint,13,opt,name=fallback_count,json=fallbackCount,proto3" json:"fallback_count,omitempty"`
 	// The results may be unstable: the knowledge base changed during the run, or documents were still
 	// being processed or had interim vectors.
-	Unsettled     bool          `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
-	Results       []*TestResult `protobuf:"bytes,15,rep,name=results,proto3" json:"results,omitempty"`
+	Unsettled bool          `protobuf:"varint,14,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
+	Results   []*TestResult `protobuf:"bytes,15,rep,name=results,proto3" json:"results,omitempty"`
+	// Set if the run tested answers. Its ranks are then those of the passages that the LLM was given.
+	Answers       *AnswerScore `protobuf:"bytes,320,opt,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1368,11 +1370,20 @@ func (x *TestRun) GetResults() []*TestResult {
 	return nil
 }
 
+func (x *TestRun) GetAnswers() *AnswerScore {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
 type TestResult struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	QuestionId string                 `protobuf:"bytes,1,opt,name=question_id,json=questionId,proto3" json:"question_id,omitempty"`
 	// Rank of the first relevant hit, starting at 1. 0 if there was none.
-	Rank          int32 `protobuf:"varint,2,opt,name=rank,proto3" json:"rank,omitempty"`
+	Rank int32 `protobuf:"varint,2,opt,name=rank,proto3" json:"rank,omitempty"`
+	// Set if the run tested answers.
+	Answer        *AnswerScore `protobuf:"bytes,320,opt,name=answer,proto3" json:"answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1419,6 +1430,13 @@ func (x *TestResult) GetRank() int32 {
 		return x.Rank
 	}
 	return 0
+}
+
+func (x *TestResult) GetAnswer() *AnswerScore {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
 }
 
 type CreateTestRunRequest struct {
@@ -1723,6 +1741,261 @@ func (x *GetTestRunResponse) GetRun() *TestRun {
 	return nil
 }
 
+// The score of one answer, or the sum over a test run.
+type AnswerScore struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of questions that expect a phrase.
+	PhrasesExpected int32 `protobuf:"varint,1,opt,name=phrases_expected,json=phrasesExpected,proto3" json:"phrases_expected,omitempty"`
+	// Number of answers that contain their phrase.
+	PhrasesPresent int32 `protobuf:"varint,2,opt,name=phrases_present,json=phrasesPresent,proto3" json:"phrases_present,omitempty"`
+	// Number of questions that expect a document.
+	DocumentsExpected int32 `protobuf:"varint,3,opt,name=documents_expected,json=documentsExpected,proto3" json:"documents_expected,omitempty"`
+	// Number of answers that cite one of their documents.
+	DocumentsCited int32 `protobuf:"varint,4,opt,name=documents_cited,json=documentsCited,proto3" json:"documents_cited,omitempty"`
+	// Input and output tokens.
+	Tokens        int64 `protobuf:"varint,5,opt,name=tokens,proto3" json:"tokens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnswerScore) Reset() {
+	*x = AnswerScore{}
+	mi := &file_granary_v1_quality_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnswerScore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnswerScore) ProtoMessage() {}
+
+func (x *AnswerScore) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnswerScore.ProtoReflect.Descriptor instead.
+func (*AnswerScore) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *AnswerScore) GetPhrasesExpected() int32 {
+	if x != nil {
+		return x.PhrasesExpected
+	}
+	return 0
+}
+
+func (x *AnswerScore) GetPhrasesPresent() int32 {
+	if x != nil {
+		return x.PhrasesPresent
+	}
+	return 0
+}
+
+func (x *AnswerScore) GetDocumentsExpected() int32 {
+	if x != nil {
+		return x.DocumentsExpected
+	}
+	return 0
+}
+
+func (x *AnswerScore) GetDocumentsCited() int32 {
+	if x != nil {
+		return x.DocumentsCited
+	}
+	return 0
+}
+
+func (x *AnswerScore) GetTokens() int64 {
+	if x != nil {
+		return x.Tokens
+	}
+	return 0
+}
+
+type TestAnswersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Overrides the retrieval settings for this run. Its field research selects the mode.
+	Retrieval *RetrievalConfig `protobuf:"bytes,2,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
+	// A human-readable label for the run.
+	Label string `protobuf:"bytes,3,opt,name=label,proto3" json:"label,omitempty"`
+	// Asks these questions instead of the knowledge base's. Such a run is not recorded.
+	Questions     []*TestQuestion `protobuf:"bytes,4,rep,name=questions,proto3" json:"questions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestAnswersRequest) Reset() {
+	*x = TestAnswersRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestAnswersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestAnswersRequest) ProtoMessage() {}
+
+func (x *TestAnswersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestAnswersRequest.ProtoReflect.Descriptor instead.
+func (*TestAnswersRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *TestAnswersRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *TestAnswersRequest) GetRetrieval() *RetrievalConfig {
+	if x != nil {
+		return x.Retrieval
+	}
+	return nil
+}
+
+func (x *TestAnswersRequest) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *TestAnswersRequest) GetQuestions() []*TestQuestion {
+	if x != nil {
+		return x.Questions
+	}
+	return nil
+}
+
+type TestAnswersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Item:
+	//
+	//	*TestAnswersResponse_Result
+	//	*TestAnswersResponse_Run
+	Item isTestAnswersResponse_Item `protobuf_oneof:"item"`
+	// With result only: the question.
+	Query string `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
+	// With result only: the answer in Markdown. It is not stored.
+	Text          string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestAnswersResponse) Reset() {
+	*x = TestAnswersResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestAnswersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestAnswersResponse) ProtoMessage() {}
+
+func (x *TestAnswersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestAnswersResponse.ProtoReflect.Descriptor instead.
+func (*TestAnswersResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *TestAnswersResponse) GetItem() isTestAnswersResponse_Item {
+	if x != nil {
+		return x.Item
+	}
+	return nil
+}
+
+func (x *TestAnswersResponse) GetResult() *TestResult {
+	if x != nil {
+		if x, ok := x.Item.(*TestAnswersResponse_Result); ok {
+			return x.Result
+		}
+	}
+	return nil
+}
+
+func (x *TestAnswersResponse) GetRun() *TestRun {
+	if x != nil {
+		if x, ok := x.Item.(*TestAnswersResponse_Run); ok {
+			return x.Run
+		}
+	}
+	return nil
+}
+
+func (x *TestAnswersResponse) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *TestAnswersResponse) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+type isTestAnswersResponse_Item interface {
+	isTestAnswersResponse_Item()
+}
+
+type TestAnswersResponse_Result struct {
+	// The result of the next question.
+	Result *TestResult `protobuf:"bytes,1,opt,name=result,proto3,oneof"`
+}
+
+type TestAnswersResponse_Run struct {
+	Run *TestRun `protobuf:"bytes,2,opt,name=run,proto3,oneof"`
+}
+
+func (*TestAnswersResponse_Result) isTestAnswersResponse_Item() {}
+
+func (*TestAnswersResponse_Run) isTestAnswersResponse_Item() {}
+
 var File_granary_v1_quality_proto protoreflect.FileDescriptor
 
 const file_granary_v1_quality_proto_rawDesc = "" +
@@ -1808,7 +2081,7 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x03ids\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\b\x01\x10\xc8\x01\"\x04r\x02\x18 R\x03ids\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x1d\n" +
-	"\x1bDeleteTestQuestionsResponse\"\xb6\x04\n" +
+	"\x1bDeleteTestQuestionsResponse\"\xea\x04\n" +
 	"\aTestRun\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x05R\x06number\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12;\n" +
@@ -1826,12 +2099,14 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x14mean_reciprocal_rank\x18\f \x01(\x01R\x12meanReciprocalRank\x12%\n" +
 	"\x0efallback_count\x18\r \x01(\x05R\rfallbackCount\x12\x1c\n" +
 	"\tunsettled\x18\x0e \x01(\bR\tunsettled\x120\n" +
-	"\aresults\x18\x0f \x03(\v2\x16.granary.v1.TestResultR\aresults\"A\n" +
+	"\aresults\x18\x0f \x03(\v2\x16.granary.v1.TestResultR\aresults\x122\n" +
+	"\aanswers\x18\xc0\x02 \x01(\v2\x17.granary.v1.AnswerScoreR\aanswers\"s\n" +
 	"\n" +
 	"TestResult\x12\x1f\n" +
 	"\vquestion_id\x18\x01 \x01(\tR\n" +
 	"questionId\x12\x12\n" +
-	"\x04rank\x18\x02 \x01(\x05R\x04rank\"\xfe\x01\n" +
+	"\x04rank\x18\x02 \x01(\x05R\x04rank\x120\n" +
+	"\x06answer\x18\xc0\x02 \x01(\v2\x17.granary.v1.AnswerScoreR\x06answer\"\xfe\x01\n" +
 	"\x14CreateTestRunRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x129\n" +
 	"\tretrieval\x18\x02 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12'\n" +
@@ -1848,7 +2123,24 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1f\n" +
 	"\x06number\x18\x02 \x01(\x05B\a\xbaH\x04\x1a\x02(\x01R\x06number\";\n" +
 	"\x12GetTestRunResponse\x12%\n" +
-	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run2\xde\b\n" +
+	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\xd1\x01\n" +
+	"\vAnswerScore\x12)\n" +
+	"\x10phrases_expected\x18\x01 \x01(\x05R\x0fphrasesExpected\x12'\n" +
+	"\x0fphrases_present\x18\x02 \x01(\x05R\x0ephrasesPresent\x12-\n" +
+	"\x12documents_expected\x18\x03 \x01(\x05R\x11documentsExpected\x12'\n" +
+	"\x0fdocuments_cited\x18\x04 \x01(\x05R\x0edocumentsCited\x12\x16\n" +
+	"\x06tokens\x18\x05 \x01(\x03R\x06tokens\"\x96\x02\n" +
+	"\x12TestAnswersRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x129\n" +
+	"\tretrieval\x18\x02 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12\x1d\n" +
+	"\x05label\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18dR\x05label\x12A\n" +
+	"\tquestions\x18\x04 \x03(\v2\x18.granary.v1.TestQuestionB\t\xbaH\x06\x92\x01\x03\x10\xc8\x01R\tquestions\"\xa2\x01\n" +
+	"\x13TestAnswersResponse\x120\n" +
+	"\x06result\x18\x01 \x01(\v2\x16.granary.v1.TestResultH\x00R\x06result\x12'\n" +
+	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunH\x00R\x03run\x12\x14\n" +
+	"\x05query\x18\x03 \x01(\tR\x05query\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04textB\x06\n" +
+	"\x04item2\xba\t\n" +
 	"\x0eQualityService\x12^\n" +
 	"\fGetAnalytics\x12\x1f.granary.v1.GetAnalyticsRequest\x1a .granary.v1.GetAnalyticsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12\x7f\n" +
 	"\x17ListUnansweredQuestions\x12*.granary.v1.ListUnansweredQuestionsRequest\x1a+.granary.v1.ListUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12\x85\x01\n" +
@@ -1857,7 +2149,8 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x14SuggestTestQuestions\x12'.granary.v1.SuggestTestQuestionsRequest\x1a(.granary.v1.SuggestTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12j\n" +
 	"\x10SetTestQuestions\x12#.granary.v1.SetTestQuestionsRequest\x1a$.granary.v1.SetTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12s\n" +
 	"\x13DeleteTestQuestions\x12&.granary.v1.DeleteTestQuestionsRequest\x1a'.granary.v1.DeleteTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12a\n" +
-	"\rCreateTestRun\x12 .granary.v1.CreateTestRunRequest\x1a!.granary.v1.CreateTestRunResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12^\n" +
+	"\rCreateTestRun\x12 .granary.v1.CreateTestRunRequest\x1a!.granary.v1.CreateTestRunResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12Z\n" +
+	"\vTestAnswers\x12\x1e.granary.v1.TestAnswersRequest\x1a\x1f.granary.v1.TestAnswersResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x010\x01\x12^\n" +
 	"\fListTestRuns\x12\x1f.granary.v1.ListTestRunsRequest\x1a .granary.v1.ListTestRunsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12X\n" +
 	"\n" +
 	"GetTestRun\x12\x1d.granary.v1.GetTestRunRequest\x1a\x1e.granary.v1.GetTestRunResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
@@ -1874,7 +2167,7 @@ func file_granary_v1_quality_proto_rawDescGZIP() []byte {
 	return file_granary_v1_quality_proto_rawDescData
 }
 
-var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_granary_v1_quality_proto_goTypes = []any{
 	(*GetAnalyticsRequest)(nil),               // 0: granary.v1.GetAnalyticsRequest
 	(*GetAnalyticsResponse)(nil),              // 1: granary.v1.GetAnalyticsResponse
@@ -1904,58 +2197,69 @@ var file_granary_v1_quality_proto_goTypes = []any{
 	(*ListTestRunsResponse)(nil),              // 25: granary.v1.ListTestRunsResponse
 	(*GetTestRunRequest)(nil),                 // 26: granary.v1.GetTestRunRequest
 	(*GetTestRunResponse)(nil),                // 27: granary.v1.GetTestRunResponse
-	(DocumentState)(0),                        // 28: granary.v1.DocumentState
-	(*timestamppb.Timestamp)(nil),             // 29: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),               // 30: google.protobuf.Duration
-	(*RetrievalConfig)(nil),                   // 31: granary.v1.RetrievalConfig
+	(*AnswerScore)(nil),                       // 28: granary.v1.AnswerScore
+	(*TestAnswersRequest)(nil),                // 29: granary.v1.TestAnswersRequest
+	(*TestAnswersResponse)(nil),               // 30: granary.v1.TestAnswersResponse
+	(DocumentState)(0),                        // 31: granary.v1.DocumentState
+	(*timestamppb.Timestamp)(nil),             // 32: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),               // 33: google.protobuf.Duration
+	(*RetrievalConfig)(nil),                   // 34: granary.v1.RetrievalConfig
 }
 var file_granary_v1_quality_proto_depIdxs = []int32{
 	2,  // 0: granary.v1.GetAnalyticsResponse.states:type_name -> granary.v1.StateCount
 	3,  // 1: granary.v1.GetAnalyticsResponse.index:type_name -> granary.v1.IndexHealth
 	4,  // 2: granary.v1.GetAnalyticsResponse.hours:type_name -> granary.v1.SearchCount
 	4,  // 3: granary.v1.GetAnalyticsResponse.days:type_name -> granary.v1.SearchCount
-	28, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
-	29, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
-	30, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
-	29, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
+	31, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
+	32, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
+	33, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
+	32, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
 	5,  // 8: granary.v1.ListUnansweredQuestionsResponse.questions:type_name -> granary.v1.UnansweredQuestion
 	11, // 9: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
 	10, // 10: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
 	10, // 11: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
 	10, // 12: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
 	10, // 13: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	29, // 14: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
-	31, // 15: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
+	32, // 14: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
+	34, // 15: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
 	21, // 16: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
-	31, // 17: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	20, // 18: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
-	20, // 19: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
-	20, // 20: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
-	0,  // 21: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
-	6,  // 22: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
-	8,  // 23: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
-	12, // 24: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
-	14, // 25: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
-	16, // 26: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
-	18, // 27: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
-	22, // 28: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
-	24, // 29: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
-	26, // 30: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
-	1,  // 31: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
-	7,  // 32: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
-	9,  // 33: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
-	13, // 34: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
-	15, // 35: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
-	17, // 36: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
-	19, // 37: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
-	23, // 38: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
-	25, // 39: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
-	27, // 40: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
-	31, // [31:41] is the sub-list for method output_type
-	21, // [21:31] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	28, // 17: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
+	28, // 18: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
+	34, // 19: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	20, // 20: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
+	20, // 21: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
+	20, // 22: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
+	34, // 23: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	10, // 24: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
+	21, // 25: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
+	20, // 26: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
+	0,  // 27: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
+	6,  // 28: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
+	8,  // 29: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
+	12, // 30: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
+	14, // 31: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
+	16, // 32: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
+	18, // 33: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
+	22, // 34: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
+	29, // 35: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
+	24, // 36: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
+	26, // 37: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
+	1,  // 38: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
+	7,  // 39: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
+	9,  // 40: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
+	13, // 41: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
+	15, // 42: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
+	17, // 43: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
+	19, // 44: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
+	23, // 45: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
+	30, // 46: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
+	25, // 47: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
+	27, // 48: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
+	38, // [38:49] is the sub-list for method output_type
+	27, // [27:38] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_quality_proto_init() }
@@ -1966,13 +2270,17 @@ func file_granary_v1_quality_proto_init() {
 	file_granary_v1_config_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()
+	file_granary_v1_quality_proto_msgTypes[30].OneofWrappers = []any{
+		(*TestAnswersResponse_Result)(nil),
+		(*TestAnswersResponse_Run)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_quality_proto_rawDesc), len(file_granary_v1_quality_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -128,12 +128,13 @@ class AsyncGranary:
         filter: str = "",
         origins: Sequence[str] = (),
         calls_per_minute: int = 0,
+        research: bool = False,
         ttl: datetime.timedelta | None = None,
     ) -> str:
         """Creates a short-lived token for one end user, which is safe to send to a browser.
 
         The token can search the knowledge bases ``kbs``, ask, give feedback and open the documents that
-        it finds. By default it lasts 10 minutes and allows 120 calls per minute.
+        it finds. By default it lasts 10 minutes and allows 120 calls per minute, and no research mode.
         """
         if isinstance(groups, str) or isinstance(origins, str):
             raise TypeError("groups and origins must be lists of strings")
@@ -144,6 +145,7 @@ class AsyncGranary:
             filter=filter,
             allowed_origins=list(origins),
             calls_per_minute=calls_per_minute,
+            research=research,
         )
         created = await self.api.access.create_scoped_token(CreateScopedTokenRequest(scope=scope, ttl=ttl))
         return created.token

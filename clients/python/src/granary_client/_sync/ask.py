@@ -71,6 +71,7 @@ class Asking:
         filter: str = "",
         top_n: int | None = None,
         style: str = "",
+        research: bool | None = None,
         max_tokens: int = 0,
         min_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
@@ -81,6 +82,7 @@ class Asking:
 
         ``history`` makes the question a follow-up, and ``style`` sets the answer's length or tone.
         ``also`` adds other knowledge bases, as ids or as a mapping from ids to weights.
+        ``research`` lets the LLM search and read in several steps; by default the knowledge base's setting decides.
         The other arguments are those of ``search``.
         """
         stream = self.ask_stream(
@@ -90,6 +92,7 @@ class Asking:
             filter=filter,
             top_n=top_n,
             style=style,
+            research=research,
             max_tokens=max_tokens,
             min_revision=min_revision,
             retrieval=retrieval,
@@ -110,6 +113,7 @@ class Asking:
         filter: str = "",
         top_n: int | None = None,
         style: str = "",
+        research: bool | None = None,
         max_tokens: int = 0,
         min_revision: int = 0,
         retrieval: v1.RetrievalConfig | None = None,
@@ -124,6 +128,7 @@ class Asking:
             history=turns(history),
             filter=filter,
             style=style,
+            research=research,
             max_tokens=max_tokens,
             min_revision=min_revision,
             retrieval=settings(retrieval, top_n=top_n or None),

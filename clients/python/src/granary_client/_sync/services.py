@@ -628,6 +628,12 @@ class QualityService:
         """
         return self._connection.call("granary.v1.QualityService/CreateTestRun", request, v1.CreateTestRunResponse, timeout)
 
+    def test_answers(self, request: v1.TestAnswersRequest, *, silence: float | None = None) -> Generator[v1.TestAnswersResponse, None]:
+        """Runs an evaluation of answers: asks each test question, and streams its result. The last message
+        has the test run. Each question counts as an API call. Errors: those of CreateTestRun and Ask.
+        """
+        return self._connection.receive("granary.v1.QualityService/TestAnswers", request, v1.TestAnswersResponse, silence)
+
     def list_test_runs(self, request: v1.ListTestRunsRequest, *, timeout: float | None = None) -> v1.ListTestRunsResponse:
         """Lists the last 100 test runs, newest first, without their per-question results."""
         return self._connection.call("granary.v1.QualityService/ListTestRuns", request, v1.ListTestRunsResponse, timeout)
@@ -1050,12 +1056,26 @@ class AskService:
     def ask(self, request: v1.AskRequest, *, silence: float | None = None) -> Generator[v1.AskResponse, None]:
         """Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
         `found`, continues with each statement as soon as it is complete, and closes with `end`.
+        In research mode, steps can precede `found`.
         Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
         RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
         (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
-        (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired.
+        (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
+        (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED).
         """
         return self._connection.receive("granary.v1.AskService/Ask", request, v1.AskResponse, silence)
+
+    def get_answer(self, request: v1.GetAnswerRequest, *, timeout: float | None = None) -> v1.GetAnswerResponse:
+        """Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
+        its sources is deleted, replaced or hidden from the caller.
+        """
+        return self._connection.call("granary.v1.AskService/GetAnswer", request, v1.GetAnswerResponse, timeout)
+
+    def delete_answer(self, request: v1.DeleteAnswerRequest, *, timeout: float | None = None) -> v1.DeleteAnswerResponse:
+        """Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+        Errors: NOT_FOUND (ANSWER_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.AskService/DeleteAnswer", request, v1.DeleteAnswerResponse, timeout)
 
 
 class AuditService:

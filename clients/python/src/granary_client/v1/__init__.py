@@ -3,7 +3,7 @@
 
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
 from .access_rule import AccessRule, AllowList, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
-from .browse import SuggestionKind, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue
+from .browse import SuggestionKind, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, ChunkingConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig
 from .order import ListOrder
@@ -15,7 +15,7 @@ from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadF
 from .group import Group, SetGroupRequest, SetGroupResponse, UpdateGroupMembersRequest, UpdateGroupMembersResponse, ListGroupsRequest, ListGroupsResponse, ListGroupMembersRequest, ListGroupMembersResponse, DeleteGroupRequest
 from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, ListRevisionsResponse, RestoreKnowledgeBaseRequest, RestoredDocument, RestoreKnowledgeBaseResponse
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, KeptChunks, Retention, KnowledgeBase, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
-from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse
+from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse, AnswerScore, TestAnswersRequest, TestAnswersResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, ScoreParts, Range, Explain, ExplainStep
 from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteResponse, GetSiteRequest, GetSiteResponse, ListSitesRequest, ListSitesResponse, UpdateSiteRequest, UpdateSiteResponse, DeleteSiteRequest, RunSiteRequest, RunSiteResponse, ListSiteRunsRequest, ListSiteRunsResponse, PreviewSiteRequest, PreviewSiteResponse
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
@@ -24,7 +24,7 @@ from .webhook import WebhookDeliveryState, Webhook, CreateWebhookRequest, Create
 from .scaling import ScalingGroup, ForecastMethod, ScalingSize, GetScalingPlanRequest, ScalingReason, ScalingDecision, GetScalingPlanResponse
 from .cluster import NodeState, GossipState, HealthState, BreakerState, SharedCacheState, Node, ListNodesRequest, ListNodesResponse, ViewMember, ViewOverride, ClusterView, GetViewRequest, GetViewResponse, Placement, GetPlacementRequest, GetPlacementResponse, Activation, ListActivationsRequest, ListActivationsResponse, HealthProblem, Breaker, ClusterHealth, GetClusterHealthRequest, GetClusterHealthResponse, GetClusterMapRequest, GetClusterMapResponse, MappedNode, GenerationBuild, Advice, GetAdviceRequest, GetAdviceResponse, GetUsageReportRequest, GetUsageReportResponse, UsageFigures, DrainNodeRequest, DrainNodeResponse, RelocateTenantRequest, RelocateTenantResponse, PlacementScore, TenantMove, RebalanceRequest, RebalanceResponse, DeadLetter, ListDeadLettersRequest, ListDeadLettersResponse, RetryDeadLetterRequest, RetryDeadLetterResponse, InvalidateCacheRequest, InvalidateCacheResponse, FinishUpgradeRequest, FinishUpgradeResponse, ResumeClusterRequest, ResumeClusterResponse, AcknowledgeRewindRequest, AcknowledgeRewindResponse
 from .archive import Compression, ExportKnowledgeBaseRequest, ExportKnowledgeBaseResponse, ImportSpec, ImportKnowledgeBaseRequest, ImportKnowledgeBaseResponse, ExportTenantRequest, ExportTenantResponse, ImportTenantSpec, ImportTenantRequest, ImportTenantResponse, ImportedKnowledgeBase
-from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd
+from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd, ResearchStep, GetAnswerRequest, GetAnswerResponse, DeleteAnswerRequest, DeleteAnswerResponse
 from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsRequest, ListAuditEventsResponse, AuditEvent, ExportAuditRequest, ExportTenantAuditRequest, ExportAuditResponse, GetCheckpointRequest, GetTenantCheckpointRequest, GetCheckpointResponse, VerifyAuditRequest, VerifyTenantAuditRequest, VerifyAuditResponse, AuditReport, AuditProblem, AuditErasure
 from .backup import StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
 from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
@@ -82,6 +82,7 @@ __all__ = [
     "ListFacetsResponse",
     "Facet",
     "FacetValue",
+    "CountedDocument",
     "CheckKnowledgeBaseRequest",
     "CheckKnowledgeBaseResponse",
     "SearchMode",
@@ -282,6 +283,9 @@ __all__ = [
     "ListTestRunsResponse",
     "GetTestRunRequest",
     "GetTestRunResponse",
+    "AnswerScore",
+    "TestAnswersRequest",
+    "TestAnswersResponse",
     "FeedbackKind",
     "Feedback",
     "GiveFeedbackRequest",
@@ -452,6 +456,11 @@ __all__ = [
     "AnswerStatement",
     "Citation",
     "AnswerEnd",
+    "ResearchStep",
+    "GetAnswerRequest",
+    "GetAnswerResponse",
+    "DeleteAnswerRequest",
+    "DeleteAnswerResponse",
     "AuditFilter",
     "ListAuditEventsRequest",
     "ListTenantAuditEventsRequest",

@@ -148,6 +148,8 @@ class TokenScope(Message):
     allowed_origins: list[str] = []
     # The token's rate limit. Default: 120.
     calls_per_minute: int = 0
+    # Allows research mode in Ask, which uses several times the LLM tokens of a default answer.
+    research: bool = False
 
 
 class CreateScopedTokenRequest(Message):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime
+
 from .._message import Enum, Message
 from .access_rule import EndUser
 from .config import RetrievalConfig
@@ -54,6 +56,15 @@ class AskRequest(Message):
     previous_answer_id: str = ""
     # Answers from up to 16 knowledge bases, as in SearchRequest.
     knowledge_bases: list[SearchTarget] = []
+    # Research mode: the LLM searches and reads in several steps before it answers. Default: the
+    # setting retrieval.research.
+    research: bool | None = None
+    # Streams the steps also if it is the setting, not this request, that turns research mode on.
+    steps: bool = False
+    # Marks a test question, which is excluded from analytics, as in SearchRequest.
+    trial: bool = False
+    # With store only: your own data, which GetAnswer returns.
+    client_data: str = ""
 
 
 class Turn(Message):
@@ -66,10 +77,12 @@ class Turn(Message):
 class AskResponse(Message):
     """The response of the method with this name."""
 
-    # The hits given to the LLM as context. They come from up to four searches.
+    # The passages given to the LLM as context. A hit without a document is a list or count of
+    # documents, and has only a display name and a text.
     found: SearchResponse | None = None
     statement: AnswerStatement | None = None
     end: AnswerEnd | None = None
+    step: ResearchStep | None = None
     # With found only: the queries that were searched for.
     queries: list[str] = []
     # With found only, if the request sets store: the id to send as previous_answer_id.
@@ -86,6 +99,9 @@ class AnswerStatement(Message):
     citations: list[Citation] = []
     # The LLM cited no hit for this statement, so it may be a hallucination.
     uncited: bool = False
+    # The numbers, dates and quotations of the statement that are not in its cited passages, and do not
+    # follow from them by rounding or simple arithmetic. Plain text. Uncited statements are not checked.
+    unsupported_figures: list[str] = []
 
 
 class Citation(Message):
@@ -93,7 +109,7 @@ class Citation(Message):
 
     # Position of the hit in found.hits, starting at 1.
     hit: int = 0
-    # Format: knowledgeBases/{kb}/documents/{doc}.
+    # Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited.
     document: str = ""
     version: int = 0
     # Start and end of the passage, as byte offsets into the document's extracted text.
@@ -107,12 +123,69 @@ class AnswerEnd(Message):
     """The response of the method with this name."""
 
     outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
-    # Human-readable explanation, if the question was not answered.
+    # Human-readable explanation, if the question was not answered or the answer is partial.
     message: str = ""
     # The answer was truncated at the length limit.
     cut_short: bool = False
     # The model name that the LLM reported. Empty if the LLM was not called.
     model: str = ""
-    # Token usage (input_tokens and output_tokens). 0 if the LLM does not report it.
+    # Token usage (input_tokens and output_tokens) of all LLM calls for this answer.
     input_tokens: int = 0
     output_tokens: int = 0
+    # The LLM did not get all that the question needs, for example because research reached a limit.
+    # Show message to the reader.
+    partial: bool = False
+    # The answer was written in research mode.
+    research: bool = False
+    # Number of research steps.
+    step_count: int = 0
+    # The LLM did not report the usage of some call, which was estimated at four bytes per token.
+    tokens_estimated: bool = False
+
+
+class ResearchStep(Message):
+    """A completed tool call of research mode."""
+
+    # The tool: query, read, grep, list_documents or list_facets. Empty if the LLM named an unknown one.
+    tool: str = ""
+    # What was done, as one line of plain text. It can quote the LLM.
+    description: str = ""
+    # Number of passages that the tool returned.
+    passage_count: int = 0
+    # Why the call failed, as plain text. The LLM is told, and can try again.
+    error: str = ""
+
+
+class GetAnswerRequest(Message):
+    """The request of the method with this name."""
+
+    # The answer_id of AskResponse.
+    answer_id: str = ""
+    # The as_user of the question, if it had one.
+    as_user: EndUser | None = None
+
+
+class GetAnswerResponse(Message):
+    """The response of the method with this name."""
+
+    # The hits that citations refer to. Only cited hits are filled in, and without their text.
+    found: SearchResponse | None = None
+    queries: list[str] = []
+    statements: list[AnswerStatement] = []
+    end: AnswerEnd | None = None
+    create_time: datetime.datetime | None = None
+    # As in AskRequest.
+    client_data: str = ""
+
+
+class DeleteAnswerRequest(Message):
+    """The request of the method with this name."""
+
+    # The answer_id of AskResponse.
+    answer_id: str = ""
+    # The as_user of the question, if it had one.
+    as_user: EndUser | None = None
+
+
+class DeleteAnswerResponse(Message):
+    """The response of the method with this name."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime
+
 from .._message import Enum, Message
 from .access_rule import EndUser
 
@@ -76,6 +78,11 @@ class ListFacetsRequest(Message):
     as_user: EndUser | None = None
     # The embedding of the query, as in SearchRequest.
     vector: list[float] = []
+    # Counts only documents that have all of these words, in any inflection, in their text, title or
+    # name. Unlike with query, the counts are exact.
+    words: str = ""
+    # Also lists up to this many of the counted documents.
+    max_documents: int = 0
 
 
 class ListFacetsResponse(Message):
@@ -91,6 +98,8 @@ class ListFacetsResponse(Message):
     more_fields: bool = False
     # The search for the query reached the limit of 100 hits, so the counts are lower bounds.
     partial: bool = False
+    # With max_documents only: the newest documents by their own date, then those without one.
+    documents: list[CountedDocument] = []
 
 
 class Facet(Message):
@@ -117,3 +126,15 @@ class FacetValue(Message):
     count: int = 0
     # A filter that selects these documents, such as metadata.team = "search".
     filter: str = ""
+
+
+class CountedDocument(Message):
+    """A searchable document that facets have counted."""
+
+    # Format: knowledgeBases/{kb}/documents/{doc}.
+    document: str = ""
+    display_name: str = ""
+    title: str = ""
+    version: int = 0
+    # The document's own date, if it has one.
+    document_time: datetime.datetime | None = None

@@ -117,6 +117,8 @@ class RetrievalConfig(Message):
     # Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
     # date. Default: true.
     prefer_latest: bool | None = None
+    # Whether Ask uses research mode. It has no effect on searches. Default: false.
+    research: bool | None = None
 
 
 class EffectiveConfig(Message):

@@ -232,6 +232,8 @@ class TestRun(Message):
     # being processed or had interim vectors.
     unsettled: bool = False
     results: list[TestResult] = []
+    # Set if the run tested answers. Its ranks are then those of the passages that the LLM was given.
+    answers: AnswerScore | None = None
 
 
 class TestResult(Message):
@@ -240,6 +242,8 @@ class TestResult(Message):
     question_id: str = ""
     # Rank of the first relevant hit, starting at 1. 0 if there was none.
     rank: int = 0
+    # Set if the run tested answers.
+    answer: AnswerScore | None = None
 
 
 class CreateTestRunRequest(Message):
@@ -286,3 +290,43 @@ class GetTestRunResponse(Message):
     """The response of the method with this name."""
 
     run: TestRun | None = None
+
+
+class AnswerScore(Message):
+    """The score of one answer, or the sum over a test run."""
+
+    # Number of questions that expect a phrase.
+    phrases_expected: int = 0
+    # Number of answers that contain their phrase.
+    phrases_present: int = 0
+    # Number of questions that expect a document.
+    documents_expected: int = 0
+    # Number of answers that cite one of their documents.
+    documents_cited: int = 0
+    # Input and output tokens.
+    tokens: int = 0
+
+
+class TestAnswersRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # Overrides the retrieval settings for this run. Its field research selects the mode.
+    retrieval: RetrievalConfig | None = None
+    # A human-readable label for the run.
+    label: str = ""
+    # Asks these questions instead of the knowledge base's. Such a run is not recorded.
+    questions: list[TestQuestion] = []
+
+
+class TestAnswersResponse(Message):
+    """The response of the method with this name."""
+
+    # The result of the next question.
+    result: TestResult | None = None
+    run: TestRun | None = None
+    # With result only: the question.
+    query: str = ""
+    # With result only: the answer in Markdown. It is not stored.
+    text: str = ""

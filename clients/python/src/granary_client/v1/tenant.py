@@ -31,6 +31,8 @@ class TenantLimits(Message):
     vector_operations_per_minute: int = 0
     # Maximum size of one document or file, in bytes.
     file_bytes: int = 0
+    # Input and output tokens of answers per UTC day. 0 means no limit, which is the default of every tier.
+    llm_tokens_per_day: int = 0
 
 
 class Tenant(Message):
@@ -63,7 +65,7 @@ class Quota(Message):
     """The usage of one quota or rate limit."""
 
     # The limit's name: api_calls_per_hour, vector_operations_per_minute, storage_bytes,
-    # documents_per_knowledge_base or concurrent_processing.
+    # documents_per_knowledge_base, concurrent_processing or llm_tokens_per_day.
     metric: str = ""
     # The current limit: base, plus for a rate limit the burst allowance at the start of this window.
     limit: int = 0

@@ -6591,6 +6591,7 @@ type TenantCall struct {
 	//	*TenantCall_ImportSettings
 	//	*TenantCall_RestoreTenant
 	//	*TenantCall_IssueUserReceipt
+	//	*TenantCall_ChargeLlmTokens
 	//	*TenantCall_HoldDraft
 	//	*TenantCall_AddFile
 	//	*TenantCall_DeleteFile
@@ -7031,6 +7032,15 @@ func (x *TenantCall) GetIssueUserReceipt() *IssueUserReceipt {
 	return nil
 }
 
+func (x *TenantCall) GetChargeLlmTokens() *ChargeLlmTokens {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ChargeLlmTokens); ok {
+			return x.ChargeLlmTokens
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetHoldDraft() *HoldDraft {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_HoldDraft); ok {
@@ -7322,6 +7332,10 @@ type TenantCall_IssueUserReceipt struct {
 	IssueUserReceipt *IssueUserReceipt `protobuf:"bytes,310,opt,name=issue_user_receipt,json=issueUserReceipt,proto3,oneof"`
 }
 
+type TenantCall_ChargeLlmTokens struct {
+	ChargeLlmTokens *ChargeLlmTokens `protobuf:"bytes,320,opt,name=charge_llm_tokens,json=chargeLlmTokens,proto3,oneof"`
+}
+
 type TenantCall_HoldDraft struct {
 	HoldDraft *HoldDraft `protobuf:"bytes,71,opt,name=hold_draft,json=holdDraft,proto3,oneof"`
 }
@@ -7457,6 +7471,8 @@ func (*TenantCall_ImportSettings) isTenantCall_Operation() {}
 func (*TenantCall_RestoreTenant) isTenantCall_Operation() {}
 
 func (*TenantCall_IssueUserReceipt) isTenantCall_Operation() {}
+
+func (*TenantCall_ChargeLlmTokens) isTenantCall_Operation() {}
 
 func (*TenantCall_HoldDraft) isTenantCall_Operation() {}
 
@@ -8559,6 +8575,7 @@ type TenantReply struct {
 	//	*TenantReply_Onboarded
 	//	*TenantReply_TokenLease
 	//	*TenantReply_Usage
+	//	*TenantReply_LlmTokens
 	//	*TenantReply_StorageGrant
 	//	*TenantReply_PlaceLease
 	//	*TenantReply_Recount
@@ -8764,6 +8781,15 @@ func (x *TenantReply) GetUsage() *v1.Usage {
 	return nil
 }
 
+func (x *TenantReply) GetLlmTokens() *v1.Quota {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_LlmTokens); ok {
+			return x.LlmTokens
+		}
+	}
+	return nil
+}
+
 func (x *TenantReply) GetStorageGrant() *StorageGrant {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_StorageGrant); ok {
@@ -8927,6 +8953,10 @@ type TenantReply_Usage struct {
 	Usage *v1.Usage `protobuf:"bytes,31,opt,name=usage,proto3,oneof"`
 }
 
+type TenantReply_LlmTokens struct {
+	LlmTokens *v1.Quota `protobuf:"bytes,320,opt,name=llm_tokens,json=llmTokens,proto3,oneof"`
+}
+
 type TenantReply_StorageGrant struct {
 	StorageGrant *StorageGrant `protobuf:"bytes,35,opt,name=storage_grant,json=storageGrant,proto3,oneof"`
 }
@@ -9003,6 +9033,8 @@ func (*TenantReply_TokenLease) isTenantReply_Result() {}
 
 func (*TenantReply_Usage) isTenantReply_Result() {}
 
+func (*TenantReply_LlmTokens) isTenantReply_Result() {}
+
 func (*TenantReply_StorageGrant) isTenantReply_Result() {}
 
 func (*TenantReply_PlaceLease) isTenantReply_Result() {}
@@ -9023,6 +9055,51 @@ func (*TenantReply_WebhookDeliveries) isTenantReply_Result() {}
 
 func (*TenantReply_Receipt) isTenantReply_Result() {}
 
+// Adds to a tenant's LLM tokens of today. With 0, it only reads the quota.
+type ChargeLlmTokens struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tokens        int64                  `protobuf:"varint,1,opt,name=tokens,proto3" json:"tokens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChargeLlmTokens) Reset() {
+	*x = ChargeLlmTokens{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChargeLlmTokens) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChargeLlmTokens) ProtoMessage() {}
+
+func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
+func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *ChargeLlmTokens) GetTokens() int64 {
+	if x != nil {
+		return x.Tokens
+	}
+	return 0
+}
+
 // A query as embedded by one model.
 type QueryEmbedding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -9035,7 +9112,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9047,7 +9124,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9060,7 +9137,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -9098,7 +9175,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9110,7 +9187,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9123,7 +9200,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -9188,7 +9265,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9200,7 +9277,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9213,7 +9290,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -9255,7 +9332,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9267,7 +9344,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9280,7 +9357,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -9340,7 +9417,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9352,7 +9429,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9365,7 +9442,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -9445,7 +9522,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9457,7 +9534,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9470,7 +9547,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -9529,7 +9606,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9541,7 +9618,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9554,7 +9631,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -10075,7 +10152,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\x8f\x1f\n" +
+	"retryAfter\"\xe0\x1f\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -10129,7 +10206,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rcheck_storage\x18& \x01(\v2\x1d.granary.node.v1.CheckStorageH\x00R\fcheckStorage\x12J\n" +
 	"\x0fimport_settings\x18' \x01(\v2\x1f.granary.node.v1.ImportSettingsH\x00R\x0eimportSettings\x12H\n" +
 	"\x0erestore_tenant\x18\xc8\x01 \x01(\v2\x1e.granary.node.v1.RestoreTenantH\x00R\rrestoreTenant\x12R\n" +
-	"\x12issue_user_receipt\x18\xb6\x02 \x01(\v2!.granary.node.v1.IssueUserReceiptH\x00R\x10issueUserReceipt\x12;\n" +
+	"\x12issue_user_receipt\x18\xb6\x02 \x01(\v2!.granary.node.v1.IssueUserReceiptH\x00R\x10issueUserReceipt\x12O\n" +
+	"\x11charge_llm_tokens\x18\xc0\x02 \x01(\v2 .granary.node.v1.ChargeLlmTokensH\x00R\x0fchargeLlmTokens\x12;\n" +
 	"\n" +
 	"hold_draft\x18G \x01(\v2\x1a.granary.node.v1.HoldDraftH\x00R\tholdDraft\x125\n" +
 	"\badd_file\x18P \x01(\v2\x18.granary.node.v1.AddFileH\x00R\aaddFile\x12@\n" +
@@ -10221,7 +10299,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xa8\f\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xdd\f\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -10242,7 +10320,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tonboarded\x18\xf0\x01 \x01(\v2 .granary.v1.CreateTenantResponseH\x00R\tonboarded\x12>\n" +
 	"\vtoken_lease\x18\x1e \x01(\v2\x1b.granary.node.v1.TokenLeaseH\x00R\n" +
 	"tokenLease\x12)\n" +
-	"\x05usage\x18\x1f \x01(\v2\x11.granary.v1.UsageH\x00R\x05usage\x12D\n" +
+	"\x05usage\x18\x1f \x01(\v2\x11.granary.v1.UsageH\x00R\x05usage\x123\n" +
+	"\n" +
+	"llm_tokens\x18\xc0\x02 \x01(\v2\x11.granary.v1.QuotaH\x00R\tllmTokens\x12D\n" +
 	"\rstorage_grant\x18# \x01(\v2\x1d.granary.node.v1.StorageGrantH\x00R\fstorageGrant\x12>\n" +
 	"\vplace_lease\x18$ \x01(\v2\x1b.granary.node.v1.PlaceLeaseH\x00R\n" +
 	"placeLease\x12<\n" +
@@ -10255,7 +10335,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x10webhook_delivery\x18\\ \x01(\v2\x1b.granary.v1.WebhookDeliveryH\x00R\x0fwebhookDelivery\x12Z\n" +
 	"\x12webhook_deliveries\x18] \x01(\v2).granary.v1.ListWebhookDeliveriesResponseH\x00R\x11webhookDeliveries\x12\x1b\n" +
 	"\areceipt\x18\xb6\x02 \x01(\fH\x00R\areceiptB\b\n" +
-	"\x06result\"@\n" +
+	"\x06result\")\n" +
+	"\x0fChargeLlmTokens\x12\x16\n" +
+	"\x06tokens\x18\x01 \x01(\x03R\x06tokens\"@\n" +
 	"\x0eQueryEmbedding\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\avectors\x18\x02 \x01(\fR\avectors\"\x9f\x02\n" +
@@ -10337,7 +10419,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -10418,257 +10500,259 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*LeasePlaces)(nil),                         // 76: granary.node.v1.LeasePlaces
 	(*PlaceLease)(nil),                          // 77: granary.node.v1.PlaceLease
 	(*TenantReply)(nil),                         // 78: granary.node.v1.TenantReply
-	(*QueryEmbedding)(nil),                      // 79: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 80: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 81: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 82: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 83: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 84: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 85: granary.node.v1.SearchPageToken
-	nil,                                         // 86: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 87: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 88: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 89: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 90: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 91: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 92: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 93: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 94: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 95: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 96: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 97: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 98: granary.v1.Document
-	(*v1.Event)(nil),                            // 99: granary.v1.Event
-	(*v1.Progress)(nil),                         // 100: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 101: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 102: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 103: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 104: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 105: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 106: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 107: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 108: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 109: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 110: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 111: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 112: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 113: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 114: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 115: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 116: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 117: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 118: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 119: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 120: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 121: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 122: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 123: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 124: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 125: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 126: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 127: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 128: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 129: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 130: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 131: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 132: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 133: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 134: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 135: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 136: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 137: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 138: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 139: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 140: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 141: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 142: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 143: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 144: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 145: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 146: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 147: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 148: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 149: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 150: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 151: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 152: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 153: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 154: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 155: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 156: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 157: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 158: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 159: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 160: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 161: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 162: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 163: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 164: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 165: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 166: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 167: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 168: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 169: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 170: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 171: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 172: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 173: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 174: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 175: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 176: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 177: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 178: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 179: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 180: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 181: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 182: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 183: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 184: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 185: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 186: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 187: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 188: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 189: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 190: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 191: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 192: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 193: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 194: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 195: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 196: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 197: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 198: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 199: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 200: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 201: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 202: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 203: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 204: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 205: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 206: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 207: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 208: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 209: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 210: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 211: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 212: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 213: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 214: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 215: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 216: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 217: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 218: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 219: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 220: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 221: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 222: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 223: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 224: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 225: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 226: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 227: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 228: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 229: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 230: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 231: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 232: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 233: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 234: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 235: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 236: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 237: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 238: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 239: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 240: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 241: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 242: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 243: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 244: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 245: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 246: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 247: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 248: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 249: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 250: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 251: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 252: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 253: granary.v1.File
-	(*v1.Tenant)(nil),                           // 254: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 255: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 256: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 257: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 258: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 259: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 260: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 261: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 262: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 263: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 264: granary.v1.Usage
-	(*v1.RecountUsageResponse)(nil),             // 265: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 266: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 267: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 268: granary.v1.ListWebhookDeliveriesResponse
+	(*ChargeLlmTokens)(nil),                     // 79: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 80: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 81: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 82: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 83: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 84: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 85: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 86: granary.node.v1.SearchPageToken
+	nil,                                         // 87: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 88: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 89: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 90: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 91: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 92: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 93: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 94: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 95: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 96: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 97: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 98: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 99: granary.v1.Document
+	(*v1.Event)(nil),                            // 100: granary.v1.Event
+	(*v1.Progress)(nil),                         // 101: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 102: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 103: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 104: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 105: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 106: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 107: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 108: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 109: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 110: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 111: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 112: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 113: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 114: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 115: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 116: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 117: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 118: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 119: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 120: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 121: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 122: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 123: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 124: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 125: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 126: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 127: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 128: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 129: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 130: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 131: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 132: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 133: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 134: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 135: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 136: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 137: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 138: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 139: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 140: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 141: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 142: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 143: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 144: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 145: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 146: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 147: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 148: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 149: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 150: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 151: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 152: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 153: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 154: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 155: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 156: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 157: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 158: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 159: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 160: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 161: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 162: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 163: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 164: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 165: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 166: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 167: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 168: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 169: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 170: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 171: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 172: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 173: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 174: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 175: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 176: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 177: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 178: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 179: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 180: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 181: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 182: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 183: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 184: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 185: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 186: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 187: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 188: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 189: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 190: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 191: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 192: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 193: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 194: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 195: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 196: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 197: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 198: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 199: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 200: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 201: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 202: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 203: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 204: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 205: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 206: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 207: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 208: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 209: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 210: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 211: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 212: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 213: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 214: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 215: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 216: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 217: granary.v1.Webhook
+	(*v1.CreateTenantRequest)(nil),              // 218: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 219: granary.v1.CreateApiKeyRequest
+	(*v1.GetTenantRequest)(nil),                 // 220: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 221: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 222: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 223: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 224: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 225: granary.v1.RevokeApiKeyRequest
+	(*v1.RoleBinding)(nil),                      // 226: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 227: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 228: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 229: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 230: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 231: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 232: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 233: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 234: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 235: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 236: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 237: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 238: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 239: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 240: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 241: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 242: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 243: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 244: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 245: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 246: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 247: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 248: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 249: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 250: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 251: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 252: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 253: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 254: granary.v1.File
+	(*v1.Tenant)(nil),                           // 255: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 256: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 257: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 258: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 259: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 260: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 261: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 262: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 263: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 264: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 265: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 266: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 267: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 268: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 269: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 270: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	93,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	94,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	94,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	95,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	86,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	95,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	96,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	87,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	93,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	96,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	94,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	97,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	12,  // 13: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	97,  // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	98,  // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	12,  // 15: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	98,  // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	96,  // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	99,  // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	97,  // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 18: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	93,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	95,  // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	99,  // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	100, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	87,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	101, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	94,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	96,  // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	100, // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	101, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	88,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	102, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	27,  // 25: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	96,  // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	97,  // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 27: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	98,  // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	102, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	103, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	104, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	105, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	106, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	99,  // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	103, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	104, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	105, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	106, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	107, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 34: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	79,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	80,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	102, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	107, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	108, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	109, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	80,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	81,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	103, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	108, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	109, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	110, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	12,  // 41: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	110, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	111, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	112, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	113, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	114, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	115, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	116, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	117, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	118, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	119, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	120, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	111, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	112, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	113, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	114, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	115, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	116, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	117, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	118, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	119, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	120, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	121, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	35,  // 53: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	121, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	122, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	123, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	124, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	125, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	122, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	123, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	124, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	125, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	126, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	7,   // 59: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	21,  // 60: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	24,  // 61: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
@@ -10680,252 +10764,254 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	72,  // 67: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	29,  // 68: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	23,  // 69: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	126, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	127, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	128, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	129, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	130, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	131, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	132, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	133, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	134, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	135, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	136, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	127, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	128, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	129, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	130, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	131, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	132, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	133, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	134, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	135, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	136, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	137, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	17,  // 81: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	137, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	138, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	139, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	140, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	141, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	142, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	143, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	144, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	145, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	138, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	139, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	140, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	141, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	142, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	143, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	144, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	145, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	146, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	18,  // 91: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	146, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	147, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	148, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	149, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	150, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	147, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	148, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	149, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	150, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	151, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	30,  // 97: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	151, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	152, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	153, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	154, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	155, // 102: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	156, // 103: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	152, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	153, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	154, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	155, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	156, // 102: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	157, // 103: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	31,  // 104: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	157, // 105: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	158, // 105: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	32,  // 106: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	158, // 107: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	159, // 108: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	159, // 107: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	160, // 108: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	37,  // 109: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	39,  // 110: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	160, // 111: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	161, // 112: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	162, // 113: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	161, // 111: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	162, // 112: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	163, // 113: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
 	20,  // 114: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	163, // 115: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	164, // 116: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	165, // 117: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	166, // 118: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	167, // 119: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	164, // 115: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	165, // 116: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	166, // 117: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	167, // 118: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	168, // 119: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
 	13,  // 120: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
 	14,  // 121: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	168, // 122: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	169, // 123: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	169, // 122: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	170, // 123: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	16,  // 124: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	170, // 125: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	171, // 126: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	172, // 127: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	171, // 125: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	172, // 126: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	173, // 127: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
 	1,   // 128: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	83,  // 129: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	84,  // 130: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	84,  // 129: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	85,  // 130: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
 	9,   // 131: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	101, // 132: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	102, // 132: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	19,  // 133: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	98,  // 134: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	173, // 135: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	174, // 136: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	175, // 137: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	99,  // 134: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	174, // 135: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	175, // 136: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	176, // 137: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
 	36,  // 138: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	176, // 139: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	177, // 140: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	178, // 141: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	179, // 142: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	180, // 143: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	181, // 144: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	182, // 145: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	177, // 139: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	178, // 140: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	179, // 141: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	180, // 142: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	181, // 143: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	182, // 144: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	183, // 145: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
 	8,   // 146: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
 	22,  // 147: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
 	33,  // 148: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	183, // 149: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	184, // 150: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	185, // 151: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	186, // 152: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	187, // 153: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	188, // 154: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	189, // 155: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	190, // 156: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	191, // 157: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	192, // 158: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	193, // 159: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	194, // 160: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	195, // 161: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	103, // 162: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	196, // 163: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	197, // 164: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	198, // 165: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	199, // 166: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	106, // 167: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	200, // 168: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	184, // 149: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	185, // 150: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	186, // 151: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	187, // 152: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	188, // 153: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	189, // 154: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	190, // 155: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	191, // 156: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	192, // 157: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	193, // 158: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	194, // 159: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	195, // 160: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	196, // 161: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	104, // 162: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	197, // 163: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	198, // 164: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	199, // 165: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	200, // 166: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	107, // 167: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	201, // 168: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
 	26,  // 169: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
 	74,  // 170: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
 	70,  // 171: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
 	38,  // 172: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
 	40,  // 173: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	201, // 174: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	202, // 175: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	203, // 176: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	204, // 177: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	205, // 178: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	206, // 179: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	207, // 180: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	202, // 174: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	203, // 175: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	204, // 176: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	205, // 177: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	206, // 178: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	207, // 179: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	208, // 180: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
 	15,  // 181: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	208, // 182: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	209, // 183: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	210, // 184: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	211, // 185: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	212, // 186: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	213, // 187: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	209, // 182: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	210, // 183: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	211, // 184: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	212, // 185: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	213, // 186: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	214, // 187: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
 	43,  // 188: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	214, // 189: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	215, // 190: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	216, // 191: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	213, // 192: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	215, // 189: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	216, // 190: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	217, // 191: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	214, // 192: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
 	4,   // 193: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	95,  // 194: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	96,  // 194: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
 	50,  // 195: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 196: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	95,  // 197: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	217, // 198: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	218, // 199: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	96,  // 197: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	218, // 198: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	219, // 199: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
 	54,  // 200: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	95,  // 201: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	95,  // 202: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	93,  // 203: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	93,  // 204: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	96,  // 201: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	96,  // 202: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	94,  // 203: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	94,  // 204: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
 	1,   // 205: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	219, // 206: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	220, // 207: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	220, // 206: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	221, // 207: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
 	55,  // 208: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
 	56,  // 209: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
 	57,  // 210: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	221, // 211: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	222, // 211: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
 	24,  // 212: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
 	48,  // 213: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
 	53,  // 214: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
 	52,  // 215: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	222, // 216: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	223, // 217: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	224, // 218: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	225, // 219: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	223, // 216: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	224, // 217: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	225, // 218: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	226, // 219: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
 	6,   // 220: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	226, // 221: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	227, // 222: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	228, // 223: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	229, // 224: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	230, // 225: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	231, // 226: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	232, // 227: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	233, // 228: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	234, // 229: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	217, // 230: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	235, // 231: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	236, // 232: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	237, // 233: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	238, // 234: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	239, // 235: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	240, // 236: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	227, // 221: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	228, // 222: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	229, // 223: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	230, // 224: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	231, // 225: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	232, // 226: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	233, // 227: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	234, // 228: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	235, // 229: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	218, // 230: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	236, // 231: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	237, // 232: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	238, // 233: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	239, // 234: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	240, // 235: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	241, // 236: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
 	51,  // 237: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	241, // 238: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	242, // 238: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
 	58,  // 239: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	242, // 240: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	243, // 240: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
 	63,  // 241: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
 	76,  // 242: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	243, // 243: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	244, // 243: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
 	67,  // 244: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
 	62,  // 245: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
 	75,  // 246: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
 	73,  // 247: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	65,  // 248: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	61,  // 249: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	244, // 250: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	45,  // 251: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	245, // 252: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	246, // 253: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	247, // 254: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	248, // 255: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	46,  // 256: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	249, // 257: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	250, // 258: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	251, // 259: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	44,  // 260: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	252, // 261: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 262: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	253, // 263: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	211, // 264: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	233, // 265: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	225, // 266: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 267: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	95,  // 268: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	103, // 269: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	71,  // 270: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	71,  // 271: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	95,  // 272: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	93,  // 273: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 274: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	254, // 275: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	42,  // 276: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	255, // 277: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	33,  // 278: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	49,  // 279: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	256, // 280: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	257, // 281: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	258, // 282: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	259, // 283: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	260, // 284: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	261, // 285: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	233, // 286: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	262, // 287: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	263, // 288: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	59,  // 289: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	264, // 290: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	64,  // 291: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	77,  // 292: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	265, // 293: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	66,  // 294: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	47,  // 295: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	266, // 296: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	267, // 297: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	268, // 298: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	0,   // 299: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	82,  // 300: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	81,  // 301: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	88,  // 302: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	82,  // 303: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	89,  // 304: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	79,  // 305: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	90,  // 306: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	91,  // 307: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	95,  // 308: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	92,  // 309: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	98,  // 310: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	311, // [311:311] is the sub-list for method output_type
-	311, // [311:311] is the sub-list for method input_type
-	311, // [311:311] is the sub-list for extension type_name
-	311, // [311:311] is the sub-list for extension extendee
-	0,   // [0:311] is the sub-list for field type_name
+	79,  // 248: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	65,  // 249: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	61,  // 250: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	245, // 251: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	45,  // 252: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	246, // 253: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	247, // 254: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	248, // 255: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	249, // 256: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	46,  // 257: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	250, // 258: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	251, // 259: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	252, // 260: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	44,  // 261: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	253, // 262: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 263: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	254, // 264: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	212, // 265: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	234, // 266: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	226, // 267: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 268: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	96,  // 269: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	104, // 270: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	71,  // 271: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	71,  // 272: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	96,  // 273: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	94,  // 274: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 275: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	255, // 276: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	42,  // 277: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	256, // 278: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	33,  // 279: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	49,  // 280: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	257, // 281: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	258, // 282: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	259, // 283: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	260, // 284: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	261, // 285: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	262, // 286: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	234, // 287: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	263, // 288: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	264, // 289: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	59,  // 290: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	265, // 291: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	266, // 292: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	64,  // 293: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	77,  // 294: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	267, // 295: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	66,  // 296: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	47,  // 297: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	268, // 298: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	269, // 299: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	270, // 300: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 301: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	83,  // 302: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	82,  // 303: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	89,  // 304: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	83,  // 305: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	90,  // 306: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	80,  // 307: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	91,  // 308: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	92,  // 309: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	96,  // 310: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	93,  // 311: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	99,  // 312: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	313, // [313:313] is the sub-list for method output_type
+	313, // [313:313] is the sub-list for method input_type
+	313, // [313:313] is the sub-list for extension type_name
+	313, // [313:313] is the sub-list for extension extendee
+	0,   // [0:313] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -11125,6 +11211,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ImportSettings)(nil),
 		(*TenantCall_RestoreTenant)(nil),
 		(*TenantCall_IssueUserReceipt)(nil),
+		(*TenantCall_ChargeLlmTokens)(nil),
 		(*TenantCall_HoldDraft)(nil),
 		(*TenantCall_AddFile)(nil),
 		(*TenantCall_DeleteFile)(nil),
@@ -11157,6 +11244,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_Onboarded)(nil),
 		(*TenantReply_TokenLease)(nil),
 		(*TenantReply_Usage)(nil),
+		(*TenantReply_LlmTokens)(nil),
 		(*TenantReply_StorageGrant)(nil),
 		(*TenantReply_PlaceLease)(nil),
 		(*TenantReply_Recount)(nil),
@@ -11174,7 +11262,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   92,
+			NumMessages:   93,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,10 @@ const (
 const (
 	// AskServiceAskProcedure is the procedure name of the AskService's Ask RPC.
 	AskServiceAskProcedure = "/granary.v1.AskService/Ask"
+	// AskServiceGetAnswerProcedure is the procedure name of the AskService's GetAnswer RPC.
+	AskServiceGetAnswerProcedure = "/granary.v1.AskService/GetAnswer"
+	// AskServiceDeleteAnswerProcedure is the procedure name of the AskService's DeleteAnswer RPC.
+	AskServiceDeleteAnswerProcedure = "/granary.v1.AskService/DeleteAnswer"
 )
 
 var (
@@ -36,17 +40,41 @@ var (
 			Procedure:  AskServiceAskProcedure,
 		}
 	})
+	askServiceGetAnswerSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_ask_proto.Services().ByName("AskService").Methods().ByName("GetAnswer"),
+			Procedure:        AskServiceGetAnswerProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	askServiceDeleteAnswerSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_ask_proto.Services().ByName("AskService").Methods().ByName("DeleteAnswer"),
+			Procedure:        AskServiceDeleteAnswerProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 )
 
 // AskServiceClient is a client for the granary.v1.AskService service.
 type AskServiceClient interface {
 	// Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
 	// `found`, continues with each statement as soon as it is complete, and closes with `end`.
+	// In research mode, steps can precede `found`.
 	// Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
 	// RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
 	// (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
-	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired.
+	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
+	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED).
 	Ask(context.Context, *v1.AskRequest) (AskServiceAskClientStream, error)
+	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
+	// its sources is deleted, replaced or hidden from the caller.
+	GetAnswer(context.Context, *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error)
+	// Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+	// Errors: NOT_FOUND (ANSWER_NOT_FOUND).
+	DeleteAnswer(context.Context, *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error)
 }
 
 // NewAskServiceClient constructs a client for the granary.v1.AskService service. Multiple service
@@ -79,11 +107,19 @@ func (s AskServiceAskClientStream) Close() error {
 type AskServiceHandler interface {
 	// Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
 	// `found`, continues with each statement as soon as it is complete, and closes with `end`.
+	// In research mode, steps can precede `found`.
 	// Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
 	// RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
 	// (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
-	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired.
+	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
+	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED).
 	Ask(context.Context, *v1.AskRequest, AskServiceAskServerStream) error
+	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
+	// its sources is deleted, replaced or hidden from the caller.
+	GetAnswer(context.Context, *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error)
+	// Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+	// Errors: NOT_FOUND (ANSWER_NOT_FOUND).
+	DeleteAnswer(context.Context, *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error)
 }
 
 // RegisterAskServiceHandler registers svc as the granary.v1.AskService implementation on server.
@@ -91,6 +127,8 @@ func RegisterAskServiceHandler(server *connect.Server, svc AskServiceHandler) {
 	adapter := askServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: askServiceAskSpec(), Handler: adapter.ask},
+		connect.Method{Spec: askServiceGetAnswerSpec(), Handler: adapter.getAnswer},
+		connect.Method{Spec: askServiceDeleteAnswerSpec(), Handler: adapter.deleteAnswer},
 	)
 }
 
@@ -116,6 +154,14 @@ func (UnimplementedAskServiceHandler) Ask(context.Context, *v1.AskRequest, AskSe
 	return connect.NewError(connect.CodeUnimplemented, "granary.v1.AskService.Ask is not implemented")
 }
 
+func (UnimplementedAskServiceHandler) GetAnswer(context.Context, *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AskService.GetAnswer is not implemented")
+}
+
+func (UnimplementedAskServiceHandler) DeleteAnswer(context.Context, *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AskService.DeleteAnswer is not implemented")
+}
+
 type askServiceClient struct {
 	client *connect.Client
 }
@@ -128,6 +174,22 @@ func (c *askServiceClient) Ask(ctx context.Context, req *v1.AskRequest) (AskServ
 	return AskServiceAskClientStream{stream: stream}, nil
 }
 
+func (c *askServiceClient) GetAnswer(ctx context.Context, req *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error) {
+	var res v1.GetAnswerResponse
+	if err := c.client.CallUnary(ctx, askServiceGetAnswerSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *askServiceClient) DeleteAnswer(ctx context.Context, req *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error) {
+	var res v1.DeleteAnswerResponse
+	if err := c.client.CallUnary(ctx, askServiceDeleteAnswerSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type askServiceHandler struct{ svc AskServiceHandler }
 
 func (h askServiceHandler) ask(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -136,4 +198,28 @@ func (h askServiceHandler) ask(ctx context.Context, _ connect.Spec, stream conne
 		return err
 	}
 	return h.svc.Ask(ctx, &req, AskServiceAskServerStream{stream: stream})
+}
+
+func (h askServiceHandler) getAnswer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetAnswerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetAnswer(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h askServiceHandler) deleteAnswer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DeleteAnswerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.DeleteAnswer(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

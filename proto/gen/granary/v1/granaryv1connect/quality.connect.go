@@ -48,6 +48,8 @@ const (
 	// QualityServiceCreateTestRunProcedure is the procedure name of the QualityService's CreateTestRun
 	// RPC.
 	QualityServiceCreateTestRunProcedure = "/granary.v1.QualityService/CreateTestRun"
+	// QualityServiceTestAnswersProcedure is the procedure name of the QualityService's TestAnswers RPC.
+	QualityServiceTestAnswersProcedure = "/granary.v1.QualityService/TestAnswers"
 	// QualityServiceListTestRunsProcedure is the procedure name of the QualityService's ListTestRuns
 	// RPC.
 	QualityServiceListTestRunsProcedure = "/granary.v1.QualityService/ListTestRuns"
@@ -120,6 +122,13 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	qualityServiceTestAnswersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("TestAnswers"),
+			Procedure:  QualityServiceTestAnswersProcedure,
+		}
+	})
 	qualityServiceListTestRunsSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -164,6 +173,9 @@ type QualityServiceClient interface {
 	// result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
 	// (TEST_SET_EMPTY), and those of Search.
 	CreateTestRun(context.Context, *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error)
+	// Runs an evaluation of answers: asks each test question, and streams its result. The last message
+	// has the test run. Each question counts as an API call. Errors: those of CreateTestRun and Ask.
+	TestAnswers(context.Context, *v1.TestAnswersRequest) (QualityServiceTestAnswersClientStream, error)
 	// Lists the last 100 test runs, newest first, without their per-question results.
 	ListTestRuns(context.Context, *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error)
 	// Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
@@ -174,6 +186,27 @@ type QualityServiceClient interface {
 // service clients may share a single connect.Client.
 func NewQualityServiceClient(client *connect.Client) QualityServiceClient {
 	return &qualityServiceClient{client: client}
+}
+
+// QualityServiceTestAnswersClientStream is the client stream for the QualityService's TestAnswers
+// RPC.
+type QualityServiceTestAnswersClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s QualityServiceTestAnswersClientStream) Receive() (*v1.TestAnswersResponse, error) {
+	var res v1.TestAnswersResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s QualityServiceTestAnswersClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // QualityServiceHandler is an implementation of the granary.v1.QualityService service.
@@ -202,6 +235,9 @@ type QualityServiceHandler interface {
 	// result. These searches are excluded from usage analytics. Errors: FAILED_PRECONDITION
 	// (TEST_SET_EMPTY), and those of Search.
 	CreateTestRun(context.Context, *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error)
+	// Runs an evaluation of answers: asks each test question, and streams its result. The last message
+	// has the test run. Each question counts as an API call. Errors: those of CreateTestRun and Ask.
+	TestAnswers(context.Context, *v1.TestAnswersRequest, QualityServiceTestAnswersServerStream) error
 	// Lists the last 100 test runs, newest first, without their per-question results.
 	ListTestRuns(context.Context, *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error)
 	// Returns a test run with its per-question results. Errors: NOT_FOUND (TEST_RUN_NOT_FOUND).
@@ -221,9 +257,26 @@ func RegisterQualityServiceHandler(server *connect.Server, svc QualityServiceHan
 		connect.Method{Spec: qualityServiceSetTestQuestionsSpec(), Handler: adapter.setTestQuestions},
 		connect.Method{Spec: qualityServiceDeleteTestQuestionsSpec(), Handler: adapter.deleteTestQuestions},
 		connect.Method{Spec: qualityServiceCreateTestRunSpec(), Handler: adapter.createTestRun},
+		connect.Method{Spec: qualityServiceTestAnswersSpec(), Handler: adapter.testAnswers},
 		connect.Method{Spec: qualityServiceListTestRunsSpec(), Handler: adapter.listTestRuns},
 		connect.Method{Spec: qualityServiceGetTestRunSpec(), Handler: adapter.getTestRun},
 	)
+}
+
+// QualityServiceTestAnswersServerStream is the server stream for the QualityService's TestAnswers
+// RPC.
+type QualityServiceTestAnswersServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s QualityServiceTestAnswersServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s QualityServiceTestAnswersServerStream) Send(res *v1.TestAnswersResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedQualityServiceHandler returns CodeUnimplemented from all methods.
@@ -259,6 +312,10 @@ func (UnimplementedQualityServiceHandler) DeleteTestQuestions(context.Context, *
 
 func (UnimplementedQualityServiceHandler) CreateTestRun(context.Context, *v1.CreateTestRunRequest) (*v1.CreateTestRunResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.CreateTestRun is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) TestAnswers(context.Context, *v1.TestAnswersRequest, QualityServiceTestAnswersServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.TestAnswers is not implemented")
 }
 
 func (UnimplementedQualityServiceHandler) ListTestRuns(context.Context, *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error) {
@@ -335,6 +392,14 @@ func (c *qualityServiceClient) CreateTestRun(ctx context.Context, req *v1.Create
 		return nil, err
 	}
 	return &res, nil
+}
+
+func (c *qualityServiceClient) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest) (QualityServiceTestAnswersClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, qualityServiceTestAnswersSpec(), req)
+	if err != nil {
+		return QualityServiceTestAnswersClientStream{}, err
+	}
+	return QualityServiceTestAnswersClientStream{stream: stream}, nil
 }
 
 func (c *qualityServiceClient) ListTestRuns(ctx context.Context, req *v1.ListTestRunsRequest) (*v1.ListTestRunsResponse, error) {
@@ -449,6 +514,14 @@ func (h qualityServiceHandler) createTestRun(ctx context.Context, _ connect.Spec
 		return err
 	}
 	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) testAnswers(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TestAnswersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.TestAnswers(ctx, &req, QualityServiceTestAnswersServerStream{stream: stream})
 }
 
 func (h qualityServiceHandler) listTestRuns(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {

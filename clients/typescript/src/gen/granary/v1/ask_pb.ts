@@ -4,6 +4,8 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { EndUser } from "./access_rule_pb.js";
 import { file_granary_v1_access_rule } from "./access_rule_pb.js";
 import type { RetrievalConfig } from "./config_pb.js";
@@ -16,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/ask.proto.
  */
 export const file_granary_v1_ask: GenFile = /*@__PURE__*/
-  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSKZAwoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIPCgZ2ZWN0b3IY1AIgAygCEi4KCXJldHJpZXZhbBgDIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg4KBmZpbHRlchgEIAEoCRIUCgxtaW5fcmV2aXNpb24YBSABKAMSIQoHaGlzdG9yeRgGIAMoCzIQLmdyYW5hcnkudjEuVHVybhINCgVzdHlsZRgHIAEoCRISCgptYXhfdG9rZW5zGAggASgFEhYKDmFsbG93X2RvdWJ0ZnVsGAkgASgIEhYKDmFzX29mX3JldmlzaW9uGAogASgDEiQKB2FzX3VzZXIYMiABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXISDgoFc3RvcmUYggEgASgIEhsKEnByZXZpb3VzX2Fuc3dlcl9pZBiDASABKAkSMQoPa25vd2xlZGdlX2Jhc2VzGG4gAygLMhguZ3JhbmFyeS52MS5TZWFyY2hUYXJnZXQiKAoEVHVybhIQCghxdWVzdGlvbhgBIAEoCRIOCgZhbnN3ZXIYAiABKAkiwAEKC0Fza1Jlc3BvbnNlEisKBWZvdW5kGAEgASgLMhouZ3JhbmFyeS52MS5TZWFyY2hSZXNwb25zZUgAEjAKCXN0YXRlbWVudBgCIAEoCzIbLmdyYW5hcnkudjEuQW5zd2VyU3RhdGVtZW50SAASJAoDZW5kGAMgASgLMhUuZ3JhbmFyeS52MS5BbnN3ZXJFbmRIABIQCgdxdWVyaWVzGIIBIAMoCRISCglhbnN3ZXJfaWQYgwEgASgJQgYKBGl0ZW0iWQoPQW5zd2VyU3RhdGVtZW50EgwKBHRleHQYASABKAkSJwoJY2l0YXRpb25zGAIgAygLMhQuZ3JhbmFyeS52MS5DaXRhdGlvbhIPCgd1bmNpdGVkGAMgASgIImQKCENpdGF0aW9uEgsKA2hpdBgBIAEoBRIQCghkb2N1bWVudBgCIAEoCRIPCgd2ZXJzaW9uGAMgASgDEg0KBXN0YXJ0GAQgASgDEgsKA2VuZBgFIAEoAxIMCgRwYWdlGAYgASgFIpcBCglBbnN3ZXJFbmQSKgoHb3V0Y29tZRgBIAEoDjIZLmdyYW5hcnkudjEuQW5zd2VyT3V0Y29tZRIPCgdtZXNzYWdlGAIgASgJEhEKCWN1dF9zaG9ydBgDIAEoCBINCgVtb2RlbBgEIAEoCRIUCgxpbnB1dF90b2tlbnMYBSABKAMSFQoNb3V0cHV0X3Rva2VucxgGIAEoAyqGAQoNQW5zd2VyT3V0Y29tZRIeChpBTlNXRVJfT1VUQ09NRV9VTlNQRUNJRklFRBAAEhsKF0FOU1dFUl9PVVRDT01FX0FOU1dFUkVEEAESHAoYQU5TV0VSX09VVENPTUVfTk9UX0ZPVU5EEAISGgoWQU5TV0VSX09VVENPTUVfVU5DSVRFRBADMkYKCkFza1NlcnZpY2USOAoDQXNrEhYuZ3JhbmFyeS52MS5Bc2tSZXF1ZXN0GhcuZ3JhbmFyeS52MS5Bc2tSZXNwb25zZTABQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_search]);
+  fileDesc("ChRncmFuYXJ5L3YxL2Fzay5wcm90bxIKZ3JhbmFyeS52MSL0AwoKQXNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghxdWVzdGlvbhgCIAEoCRIPCgZ2ZWN0b3IY1AIgAygCEi4KCXJldHJpZXZhbBgDIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg4KBmZpbHRlchgEIAEoCRIUCgxtaW5fcmV2aXNpb24YBSABKAMSIQoHaGlzdG9yeRgGIAMoCzIQLmdyYW5hcnkudjEuVHVybhINCgVzdHlsZRgHIAEoCRISCgptYXhfdG9rZW5zGAggASgFEhYKDmFsbG93X2RvdWJ0ZnVsGAkgASgIEhYKDmFzX29mX3JldmlzaW9uGAogASgDEiQKB2FzX3VzZXIYMiABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXISDgoFc3RvcmUYggEgASgIEhsKEnByZXZpb3VzX2Fuc3dlcl9pZBiDASABKAkSMQoPa25vd2xlZGdlX2Jhc2VzGG4gAygLMhguZ3JhbmFyeS52MS5TZWFyY2hUYXJnZXQSFgoIcmVzZWFyY2gYwAIgASgISACIAQESDgoFc3RlcHMYwQIgASgIEg4KBXRyaWFsGMICIAEoCBIUCgtjbGllbnRfZGF0YRjDAiABKAlCCwoJX3Jlc2VhcmNoIigKBFR1cm4SEAoIcXVlc3Rpb24YASABKAkSDgoGYW5zd2VyGAIgASgJIusBCgtBc2tSZXNwb25zZRIrCgVmb3VuZBgBIAEoCzIaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2VIABIwCglzdGF0ZW1lbnQYAiABKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudEgAEiQKA2VuZBgDIAEoCzIVLmdyYW5hcnkudjEuQW5zd2VyRW5kSAASKQoEc3RlcBjAAiABKAsyGC5ncmFuYXJ5LnYxLlJlc2VhcmNoU3RlcEgAEhAKB3F1ZXJpZXMYggEgAygJEhIKCWFuc3dlcl9pZBiDASABKAlCBgoEaXRlbSJ3Cg9BbnN3ZXJTdGF0ZW1lbnQSDAoEdGV4dBgBIAEoCRInCgljaXRhdGlvbnMYAiADKAsyFC5ncmFuYXJ5LnYxLkNpdGF0aW9uEg8KB3VuY2l0ZWQYAyABKAgSHAoTdW5zdXBwb3J0ZWRfZmlndXJlcxjAAiADKAkiZAoIQ2l0YXRpb24SCwoDaGl0GAEgASgFEhAKCGRvY3VtZW50GAIgASgJEg8KB3ZlcnNpb24YAyABKAMSDQoFc3RhcnQYBCABKAMSCwoDZW5kGAUgASgDEgwKBHBhZ2UYBiABKAUi7AEKCUFuc3dlckVuZBIqCgdvdXRjb21lGAEgASgOMhkuZ3JhbmFyeS52MS5BbnN3ZXJPdXRjb21lEg8KB21lc3NhZ2UYAiABKAkSEQoJY3V0X3Nob3J0GAMgASgIEg0KBW1vZGVsGAQgASgJEhQKDGlucHV0X3Rva2VucxgFIAEoAxIVCg1vdXRwdXRfdG9rZW5zGAYgASgDEhAKB3BhcnRpYWwYwAIgASgIEhEKCHJlc2VhcmNoGMECIAEoCBITCgpzdGVwX2NvdW50GMICIAEoBRIZChB0b2tlbnNfZXN0aW1hdGVkGMMCIAEoCCJXCgxSZXNlYXJjaFN0ZXASDAoEdG9vbBgBIAEoCRITCgtkZXNjcmlwdGlvbhgCIAEoCRIVCg1wYXNzYWdlX2NvdW50GAMgASgFEg0KBWVycm9yGAQgASgJIksKEEdldEFuc3dlclJlcXVlc3QSEQoJYW5zd2VyX2lkGAEgASgJEiQKB2FzX3VzZXIYAiABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXIi6gEKEUdldEFuc3dlclJlc3BvbnNlEikKBWZvdW5kGAEgASgLMhouZ3JhbmFyeS52MS5TZWFyY2hSZXNwb25zZRIPCgdxdWVyaWVzGAIgAygJEi8KCnN0YXRlbWVudHMYAyADKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudBIiCgNlbmQYBCABKAsyFS5ncmFuYXJ5LnYxLkFuc3dlckVuZBIvCgtjcmVhdGVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLY2xpZW50X2RhdGEYBiABKAkiTgoTRGVsZXRlQW5zd2VyUmVxdWVzdBIRCglhbnN3ZXJfaWQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciIWChREZWxldGVBbnN3ZXJSZXNwb25zZSqGAQoNQW5zd2VyT3V0Y29tZRIeChpBTlNXRVJfT1VUQ09NRV9VTlNQRUNJRklFRBAAEhsKF0FOU1dFUl9PVVRDT01FX0FOU1dFUkVEEAESHAoYQU5TV0VSX09VVENPTUVfTk9UX0ZPVU5EEAISGgoWQU5TV0VSX09VVENPTUVfVU5DSVRFRBADMu0BCgpBc2tTZXJ2aWNlEjgKA0FzaxIWLmdyYW5hcnkudjEuQXNrUmVxdWVzdBoXLmdyYW5hcnkudjEuQXNrUmVzcG9uc2UwARJNCglHZXRBbnN3ZXISHC5ncmFuYXJ5LnYxLkdldEFuc3dlclJlcXVlc3QaHS5ncmFuYXJ5LnYxLkdldEFuc3dlclJlc3BvbnNlIgOQAgESVgoMRGVsZXRlQW5zd2VyEh8uZ3JhbmFyeS52MS5EZWxldGVBbnN3ZXJSZXF1ZXN0GiAuZ3JhbmFyeS52MS5EZWxldGVBbnN3ZXJSZXNwb25zZSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_config, file_granary_v1_search]);
 
 /**
  * @generated from message granary.v1.AskRequest
@@ -126,6 +128,35 @@ export type AskRequest = Message<"granary.v1.AskRequest"> & {
    * @generated from field: repeated granary.v1.SearchTarget knowledge_bases = 110;
    */
   knowledgeBases: SearchTarget[];
+
+  /**
+   * Research mode: the LLM searches and reads in several steps before it answers. Default: the
+   * setting retrieval.research.
+   *
+   * @generated from field: optional bool research = 320;
+   */
+  research?: boolean;
+
+  /**
+   * Streams the steps also if it is the setting, not this request, that turns research mode on.
+   *
+   * @generated from field: bool steps = 321;
+   */
+  steps: boolean;
+
+  /**
+   * Marks a test question, which is excluded from analytics, as in SearchRequest.
+   *
+   * @generated from field: bool trial = 322;
+   */
+  trial: boolean;
+
+  /**
+   * With store only: your own data, which GetAnswer returns.
+   *
+   * @generated from field: string client_data = 323;
+   */
+  clientData: string;
 };
 
 /**
@@ -168,7 +199,8 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
    */
   item: {
     /**
-     * The hits given to the LLM as context. They come from up to four searches.
+     * The passages given to the LLM as context. A hit without a document is a list or count of
+     * documents, and has only a display name and a text.
      *
      * @generated from field: granary.v1.SearchResponse found = 1;
      */
@@ -186,6 +218,12 @@ export type AskResponse = Message<"granary.v1.AskResponse"> & {
      */
     value: AnswerEnd;
     case: "end";
+  } | {
+    /**
+     * @generated from field: granary.v1.ResearchStep step = 320;
+     */
+    value: ResearchStep;
+    case: "step";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -237,6 +275,14 @@ export type AnswerStatement = Message<"granary.v1.AnswerStatement"> & {
    * @generated from field: bool uncited = 3;
    */
   uncited: boolean;
+
+  /**
+   * The numbers, dates and quotations of the statement that are not in its cited passages, and do not
+   * follow from them by rounding or simple arithmetic. Plain text. Uncited statements are not checked.
+   *
+   * @generated from field: repeated string unsupported_figures = 320;
+   */
+  unsupportedFigures: string[];
 };
 
 /**
@@ -260,7 +306,7 @@ export type Citation = Message<"granary.v1.Citation"> & {
   hit: number;
 
   /**
-   * Format: knowledgeBases/{kb}/documents/{doc}.
+   * Format: knowledgeBases/{kb}/documents/{doc}. Empty if a list or count of documents is cited.
    *
    * @generated from field: string document = 2;
    */
@@ -308,7 +354,7 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
   outcome: AnswerOutcome;
 
   /**
-   * Human-readable explanation, if the question was not answered.
+   * Human-readable explanation, if the question was not answered or the answer is partial.
    *
    * @generated from field: string message = 2;
    */
@@ -329,7 +375,7 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
   model: string;
 
   /**
-   * Token usage (input_tokens and output_tokens). 0 if the LLM does not report it.
+   * Token usage (input_tokens and output_tokens) of all LLM calls for this answer.
    *
    * @generated from field: int64 input_tokens = 5;
    */
@@ -339,6 +385,35 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
    * @generated from field: int64 output_tokens = 6;
    */
   outputTokens: bigint;
+
+  /**
+   * The LLM did not get all that the question needs, for example because research reached a limit.
+   * Show message to the reader.
+   *
+   * @generated from field: bool partial = 320;
+   */
+  partial: boolean;
+
+  /**
+   * The answer was written in research mode.
+   *
+   * @generated from field: bool research = 321;
+   */
+  research: boolean;
+
+  /**
+   * Number of research steps.
+   *
+   * @generated from field: int32 step_count = 322;
+   */
+  stepCount: number;
+
+  /**
+   * The LLM did not report the usage of some call, which was estimated at four bytes per token.
+   *
+   * @generated from field: bool tokens_estimated = 323;
+   */
+  tokensEstimated: boolean;
 };
 
 /**
@@ -347,6 +422,159 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
  */
 export const AnswerEndSchema: GenMessage<AnswerEnd> = /*@__PURE__*/
   messageDesc(file_granary_v1_ask, 5);
+
+/**
+ * A completed tool call of research mode.
+ *
+ * @generated from message granary.v1.ResearchStep
+ */
+export type ResearchStep = Message<"granary.v1.ResearchStep"> & {
+  /**
+   * The tool: query, read, grep, list_documents or list_facets. Empty if the LLM named an unknown one.
+   *
+   * @generated from field: string tool = 1;
+   */
+  tool: string;
+
+  /**
+   * What was done, as one line of plain text. It can quote the LLM.
+   *
+   * @generated from field: string description = 2;
+   */
+  description: string;
+
+  /**
+   * Number of passages that the tool returned.
+   *
+   * @generated from field: int32 passage_count = 3;
+   */
+  passageCount: number;
+
+  /**
+   * Why the call failed, as plain text. The LLM is told, and can try again.
+   *
+   * @generated from field: string error = 4;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message granary.v1.ResearchStep.
+ * Use `create(ResearchStepSchema)` to create a new message.
+ */
+export const ResearchStepSchema: GenMessage<ResearchStep> = /*@__PURE__*/
+  messageDesc(file_granary_v1_ask, 6);
+
+/**
+ * @generated from message granary.v1.GetAnswerRequest
+ */
+export type GetAnswerRequest = Message<"granary.v1.GetAnswerRequest"> & {
+  /**
+   * The answer_id of AskResponse.
+   *
+   * @generated from field: string answer_id = 1;
+   */
+  answerId: string;
+
+  /**
+   * The as_user of the question, if it had one.
+   *
+   * @generated from field: granary.v1.EndUser as_user = 2;
+   */
+  asUser?: EndUser;
+};
+
+/**
+ * Describes the message granary.v1.GetAnswerRequest.
+ * Use `create(GetAnswerRequestSchema)` to create a new message.
+ */
+export const GetAnswerRequestSchema: GenMessage<GetAnswerRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_ask, 7);
+
+/**
+ * @generated from message granary.v1.GetAnswerResponse
+ */
+export type GetAnswerResponse = Message<"granary.v1.GetAnswerResponse"> & {
+  /**
+   * The hits that citations refer to. Only cited hits are filled in, and without their text.
+   *
+   * @generated from field: granary.v1.SearchResponse found = 1;
+   */
+  found?: SearchResponse;
+
+  /**
+   * @generated from field: repeated string queries = 2;
+   */
+  queries: string[];
+
+  /**
+   * @generated from field: repeated granary.v1.AnswerStatement statements = 3;
+   */
+  statements: AnswerStatement[];
+
+  /**
+   * @generated from field: granary.v1.AnswerEnd end = 4;
+   */
+  end?: AnswerEnd;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp create_time = 5;
+   */
+  createTime?: Timestamp;
+
+  /**
+   * As in AskRequest.
+   *
+   * @generated from field: string client_data = 6;
+   */
+  clientData: string;
+};
+
+/**
+ * Describes the message granary.v1.GetAnswerResponse.
+ * Use `create(GetAnswerResponseSchema)` to create a new message.
+ */
+export const GetAnswerResponseSchema: GenMessage<GetAnswerResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_ask, 8);
+
+/**
+ * @generated from message granary.v1.DeleteAnswerRequest
+ */
+export type DeleteAnswerRequest = Message<"granary.v1.DeleteAnswerRequest"> & {
+  /**
+   * The answer_id of AskResponse.
+   *
+   * @generated from field: string answer_id = 1;
+   */
+  answerId: string;
+
+  /**
+   * The as_user of the question, if it had one.
+   *
+   * @generated from field: granary.v1.EndUser as_user = 2;
+   */
+  asUser?: EndUser;
+};
+
+/**
+ * Describes the message granary.v1.DeleteAnswerRequest.
+ * Use `create(DeleteAnswerRequestSchema)` to create a new message.
+ */
+export const DeleteAnswerRequestSchema: GenMessage<DeleteAnswerRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_ask, 9);
+
+/**
+ * @generated from message granary.v1.DeleteAnswerResponse
+ */
+export type DeleteAnswerResponse = Message<"granary.v1.DeleteAnswerResponse"> & {
+};
+
+/**
+ * Describes the message granary.v1.DeleteAnswerResponse.
+ * Use `create(DeleteAnswerResponseSchema)` to create a new message.
+ */
+export const DeleteAnswerResponseSchema: GenMessage<DeleteAnswerResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_ask, 10);
 
 /**
  * The outcome of a question.
@@ -397,10 +625,12 @@ export const AskService: GenService<{
   /**
    * Searches a knowledge base and streams an LLM's answer based on the hits. The stream starts with
    * `found`, continues with each statement as soon as it is complete, and closes with `end`.
+   * In research mode, steps can precede `found`.
    * Errors: those of Search; FAILED_PRECONDITION (ANSWERS_NOT_CONFIGURED) if no LLM is configured;
    * RESOURCE_EXHAUSTED (ANSWERS_BUSY) at the limit of concurrent answers; UNAVAILABLE
    * (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
-   * (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired.
+   * (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
+   * (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED).
    *
    * @generated from rpc granary.v1.AskService.Ask
    */
@@ -408,6 +638,28 @@ export const AskService: GenService<{
     methodKind: "server_streaming";
     input: typeof AskRequestSchema;
     output: typeof AskResponseSchema;
+  },
+  /**
+   * Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
+   * its sources is deleted, replaced or hidden from the caller.
+   *
+   * @generated from rpc granary.v1.AskService.GetAnswer
+   */
+  getAnswer: {
+    methodKind: "unary";
+    input: typeof GetAnswerRequestSchema;
+    output: typeof GetAnswerResponseSchema;
+  },
+  /**
+   * Deletes an answer that the caller stored. Its stored follow-ups keep the question.
+   * Errors: NOT_FOUND (ANSWER_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.AskService.DeleteAnswer
+   */
+  deleteAnswer: {
+    methodKind: "unary";
+    input: typeof DeleteAnswerRequestSchema;
+    output: typeof DeleteAnswerResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_granary_v1_ask, 0);

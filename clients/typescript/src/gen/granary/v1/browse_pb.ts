@@ -4,6 +4,8 @@
 
 import type { GenEnum, GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { EndUser } from "./access_rule_pb.js";
 import { file_granary_v1_access_rule } from "./access_rule_pb.js";
 import type { Message } from "@bufbuild/protobuf";
@@ -12,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/browse.proto.
  */
 export const file_granary_v1_browse: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL2Jyb3dzZS5wcm90bxIKZ3JhbmFyeS52MSJ8Cg5TdWdnZXN0UmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRINCgVxdWVyeRgCIAEoCRINCgVsaW1pdBgDIAEoBRIOCgZmaWx0ZXIYBCABKAkSJAoHYXNfdXNlchgFIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciJQCg9TdWdnZXN0UmVzcG9uc2USKwoLc3VnZ2VzdGlvbnMYASADKAsyFi5ncmFuYXJ5LnYxLlN1Z2dlc3Rpb24SEAoIcmV2aXNpb24YAiABKAMiewoKU3VnZ2VzdGlvbhIMCgR0ZXh0GAEgASgJEigKBGtpbmQYAiABKA4yGi5ncmFuYXJ5LnYxLlN1Z2dlc3Rpb25LaW5kEhAKCGRvY3VtZW50GAMgASgJEhQKDGRpc3BsYXlfbmFtZRgEIAEoCRINCgVjaHVuaxgFIAEoBSK7AQoRTGlzdEZhY2V0c1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGZmllbGRzGAIgAygJEg4KBmZpbHRlchgDIAEoCRISCgptYXhfdmFsdWVzGAQgASgFEg0KBXF1ZXJ5GAUgASgJEhQKDHZhbHVlX3ByZWZpeBgGIAEoCRIkCgdhc191c2VyGAcgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEg8KBnZlY3RvchjUAiADKAIihwEKEkxpc3RGYWNldHNSZXNwb25zZRIhCgZmYWNldHMYASADKAsyES5ncmFuYXJ5LnYxLkZhY2V0EhYKDmRvY3VtZW50X2NvdW50GAIgASgFEhAKCHJldmlzaW9uGAMgASgDEhMKC21vcmVfZmllbGRzGAQgASgIEg8KB3BhcnRpYWwYBSABKAgiegoFRmFjZXQSDQoFZmllbGQYASABKAkSJgoGdmFsdWVzGAIgAygLMhYuZ3JhbmFyeS52MS5GYWNldFZhbHVlEhYKDmRvY3VtZW50X2NvdW50GAMgASgFEhMKC3ZhbHVlX2NvdW50GAQgASgFEg0KBXR5cGVzGAUgAygJIjoKCkZhY2V0VmFsdWUSDQoFdmFsdWUYASABKAkSDQoFY291bnQYAiABKAUSDgoGZmlsdGVyGAMgASgJKoMBCg5TdWdnZXN0aW9uS2luZBIfChtTVUdHRVNUSU9OX0tJTkRfVU5TUEVDSUZJRUQQABIZChVTVUdHRVNUSU9OX0tJTkRfVElUTEUQARIYChRTVUdHRVNUSU9OX0tJTkRfTkFNRRACEhsKF1NVR0dFU1RJT05fS0lORF9IRUFESU5HEANCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule]);
+  fileDesc("ChdncmFuYXJ5L3YxL2Jyb3dzZS5wcm90bxIKZ3JhbmFyeS52MSJ8Cg5TdWdnZXN0UmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRINCgVxdWVyeRgCIAEoCRINCgVsaW1pdBgDIAEoBRIOCgZmaWx0ZXIYBCABKAkSJAoHYXNfdXNlchgFIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciJQCg9TdWdnZXN0UmVzcG9uc2USKwoLc3VnZ2VzdGlvbnMYASADKAsyFi5ncmFuYXJ5LnYxLlN1Z2dlc3Rpb24SEAoIcmV2aXNpb24YAiABKAMiewoKU3VnZ2VzdGlvbhIMCgR0ZXh0GAEgASgJEigKBGtpbmQYAiABKA4yGi5ncmFuYXJ5LnYxLlN1Z2dlc3Rpb25LaW5kEhAKCGRvY3VtZW50GAMgASgJEhQKDGRpc3BsYXlfbmFtZRgEIAEoCRINCgVjaHVuaxgFIAEoBSLjAQoRTGlzdEZhY2V0c1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGZmllbGRzGAIgAygJEg4KBmZpbHRlchgDIAEoCRISCgptYXhfdmFsdWVzGAQgASgFEg0KBXF1ZXJ5GAUgASgJEhQKDHZhbHVlX3ByZWZpeBgGIAEoCRIkCgdhc191c2VyGAcgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEg8KBnZlY3RvchjUAiADKAISDgoFd29yZHMYwAIgASgJEhYKDW1heF9kb2N1bWVudHMYwQIgASgFIrgBChJMaXN0RmFjZXRzUmVzcG9uc2USIQoGZmFjZXRzGAEgAygLMhEuZ3JhbmFyeS52MS5GYWNldBIWCg5kb2N1bWVudF9jb3VudBgCIAEoBRIQCghyZXZpc2lvbhgDIAEoAxITCgttb3JlX2ZpZWxkcxgEIAEoCBIPCgdwYXJ0aWFsGAUgASgIEi8KCWRvY3VtZW50cxjAAiADKAsyGy5ncmFuYXJ5LnYxLkNvdW50ZWREb2N1bWVudCJ6CgVGYWNldBINCgVmaWVsZBgBIAEoCRImCgZ2YWx1ZXMYAiADKAsyFi5ncmFuYXJ5LnYxLkZhY2V0VmFsdWUSFgoOZG9jdW1lbnRfY291bnQYAyABKAUSEwoLdmFsdWVfY291bnQYBCABKAUSDQoFdHlwZXMYBSADKAkiOgoKRmFjZXRWYWx1ZRINCgV2YWx1ZRgBIAEoCRINCgVjb3VudBgCIAEoBRIOCgZmaWx0ZXIYAyABKAkijAEKD0NvdW50ZWREb2N1bWVudBIQCghkb2N1bWVudBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDQoFdGl0bGUYAyABKAkSDwoHdmVyc2lvbhgEIAEoAxIxCg1kb2N1bWVudF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCqDAQoOU3VnZ2VzdGlvbktpbmQSHwobU1VHR0VTVElPTl9LSU5EX1VOU1BFQ0lGSUVEEAASGQoVU1VHR0VTVElPTl9LSU5EX1RJVExFEAESGAoUU1VHR0VTVElPTl9LSU5EX05BTUUQAhIbChdTVUdHRVNUSU9OX0tJTkRfSEVBRElORxADQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_granary_v1_access_rule]);
 
 /**
  * @generated from message granary.v1.SuggestRequest
@@ -196,6 +198,21 @@ export type ListFacetsRequest = Message<"granary.v1.ListFacetsRequest"> & {
    * @generated from field: repeated float vector = 340;
    */
   vector: number[];
+
+  /**
+   * Counts only documents that have all of these words, in any inflection, in their text, title or
+   * name. Unlike with query, the counts are exact.
+   *
+   * @generated from field: string words = 320;
+   */
+  words: string;
+
+  /**
+   * Also lists up to this many of the counted documents.
+   *
+   * @generated from field: int32 max_documents = 321;
+   */
+  maxDocuments: number;
 };
 
 /**
@@ -243,6 +260,13 @@ export type ListFacetsResponse = Message<"granary.v1.ListFacetsResponse"> & {
    * @generated from field: bool partial = 5;
    */
   partial: boolean;
+
+  /**
+   * With max_documents only: the newest documents by their own date, then those without one.
+   *
+   * @generated from field: repeated granary.v1.CountedDocument documents = 320;
+   */
+  documents: CountedDocument[];
 };
 
 /**
@@ -335,6 +359,49 @@ export type FacetValue = Message<"granary.v1.FacetValue"> & {
  */
 export const FacetValueSchema: GenMessage<FacetValue> = /*@__PURE__*/
   messageDesc(file_granary_v1_browse, 6);
+
+/**
+ * A searchable document that facets have counted.
+ *
+ * @generated from message granary.v1.CountedDocument
+ */
+export type CountedDocument = Message<"granary.v1.CountedDocument"> & {
+  /**
+   * Format: knowledgeBases/{kb}/documents/{doc}.
+   *
+   * @generated from field: string document = 1;
+   */
+  document: string;
+
+  /**
+   * @generated from field: string display_name = 2;
+   */
+  displayName: string;
+
+  /**
+   * @generated from field: string title = 3;
+   */
+  title: string;
+
+  /**
+   * @generated from field: int64 version = 4;
+   */
+  version: bigint;
+
+  /**
+   * The document's own date, if it has one.
+   *
+   * @generated from field: google.protobuf.Timestamp document_time = 5;
+   */
+  documentTime?: Timestamp;
+};
+
+/**
+ * Describes the message granary.v1.CountedDocument.
+ * Use `create(CountedDocumentSchema)` to create a new message.
+ */
+export const CountedDocumentSchema: GenMessage<CountedDocument> = /*@__PURE__*/
+  messageDesc(file_granary_v1_browse, 7);
 
 /**
  * Where the text of a suggestion comes from.

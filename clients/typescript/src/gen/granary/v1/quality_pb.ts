@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/quality.proto.
  */
 export const file_granary_v1_quality: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iSwogRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDwoHcXVlcmllcxgCIAMoCSIjCiFEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2UiagoMVGVzdFF1ZXN0aW9uEgoKAmlkGAEgASgJEg0KBXF1ZXJ5GAIgASgJEi8KCWRvY3VtZW50cxgDIAMoCzIcLmdyYW5hcnkudjEuRXhwZWN0ZWREb2N1bWVudBIOCgZwaHJhc2UYBCABKAkiRQoQRXhwZWN0ZWREb2N1bWVudBIKCgJpZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHZGVsZXRlZBgDIAEoCCIyChhMaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkicgoZTGlzdFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbhIQCghyZXZpc2lvbhgCIAEoAxIWCg5xdWVzdGlvbnNfaGFzaBgDIAEoCSI1ChtTdWdnZXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkiSwocU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiJyChdTZXRUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIrCglxdWVzdGlvbnMYAiADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIkcKGFNldFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiJVChpEZWxldGVUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRILCgNpZHMYAiADKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSIdChtEZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UiiQMKB1Rlc3RSdW4SDgoGbnVtYmVyGAEgASgFEg0KBWxhYmVsGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghyZXZpc2lvbhgEIAEoAxIuCglyZXRyaWV2YWwYBSABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxINCgVtb2RlbBgGIAEoCRIWCg5xdWVzdGlvbnNfaGFzaBgHIAEoCRIWCg5xdWVzdGlvbl9jb3VudBgIIAEoBRIQCghoaXRfcmF0ZRgJIAEoARIWCg5maXJzdF9oaXRfcmF0ZRgKIAEoARIRCgltZWFuX3JhbmsYCyABKAESHAoUbWVhbl9yZWNpcHJvY2FsX3JhbmsYDCABKAESFgoOZmFsbGJhY2tfY291bnQYDSABKAUSEQoJdW5zZXR0bGVkGA4gASgIEicKB3Jlc3VsdHMYDyADKAsyFi5ncmFuYXJ5LnYxLlRlc3RSZXN1bHQiLwoKVGVzdFJlc3VsdBITCgtxdWVzdGlvbl9pZBgBIAEoCRIMCgRyYW5rGAIgASgFIoEBChRDcmVhdGVUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJEg0KBWxhYmVsGAQgASgJIjkKFUNyZWF0ZVRlc3RSdW5SZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4iLQoTTGlzdFRlc3RSdW5zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSI5ChRMaXN0VGVzdFJ1bnNSZXNwb25zZRIhCgRydW5zGAEgAygLMhMuZ3JhbmFyeS52MS5UZXN0UnVuIjsKEUdldFRlc3RSdW5SZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg4KBm51bWJlchgCIAEoBSI2ChJHZXRUZXN0UnVuUmVzcG9uc2USIAoDcnVuGAEgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuMo0ICg5RdWFsaXR5U2VydmljZRJWCgxHZXRBbmFseXRpY3MSHy5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1Jlc3BvbnNlIgOQAgESdwoXTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnMSKi5ncmFuYXJ5LnYxLkxpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBorLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAIBEn0KGURlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnMSLC5ncmFuYXJ5LnYxLkRlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0Gi0uZ3JhbmFyeS52MS5EZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJlChFMaXN0VGVzdFF1ZXN0aW9ucxIkLmdyYW5hcnkudjEuTGlzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiUuZ3JhbmFyeS52MS5MaXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESbgoUU3VnZ2VzdFRlc3RRdWVzdGlvbnMSJy5ncmFuYXJ5LnYxLlN1Z2dlc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBooLmdyYW5hcnkudjEuU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAIBEmIKEFNldFRlc3RRdWVzdGlvbnMSIy5ncmFuYXJ5LnYxLlNldFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiQuZ3JhbmFyeS52MS5TZXRUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJrChNEZWxldGVUZXN0UXVlc3Rpb25zEiYuZ3JhbmFyeS52MS5EZWxldGVUZXN0UXVlc3Rpb25zUmVxdWVzdBonLmdyYW5hcnkudjEuRGVsZXRlVGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISWQoNQ3JlYXRlVGVzdFJ1bhIgLmdyYW5hcnkudjEuQ3JlYXRlVGVzdFJ1blJlcXVlc3QaIS5ncmFuYXJ5LnYxLkNyZWF0ZVRlc3RSdW5SZXNwb25zZSIDkAICElYKDExpc3RUZXN0UnVucxIfLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVzcG9uc2UiA5ACARJQCgpHZXRUZXN0UnVuEh0uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVxdWVzdBoeLmdyYW5hcnkudjEuR2V0VGVzdFJ1blJlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
+  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iSwogRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDwoHcXVlcmllcxgCIAMoCSIjCiFEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2UiagoMVGVzdFF1ZXN0aW9uEgoKAmlkGAEgASgJEg0KBXF1ZXJ5GAIgASgJEi8KCWRvY3VtZW50cxgDIAMoCzIcLmdyYW5hcnkudjEuRXhwZWN0ZWREb2N1bWVudBIOCgZwaHJhc2UYBCABKAkiRQoQRXhwZWN0ZWREb2N1bWVudBIKCgJpZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHZGVsZXRlZBgDIAEoCCIyChhMaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkicgoZTGlzdFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbhIQCghyZXZpc2lvbhgCIAEoAxIWCg5xdWVzdGlvbnNfaGFzaBgDIAEoCSI1ChtTdWdnZXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkiSwocU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiJyChdTZXRUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIrCglxdWVzdGlvbnMYAiADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIkcKGFNldFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiJVChpEZWxldGVUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRILCgNpZHMYAiADKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSIdChtEZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UitAMKB1Rlc3RSdW4SDgoGbnVtYmVyGAEgASgFEg0KBWxhYmVsGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghyZXZpc2lvbhgEIAEoAxIuCglyZXRyaWV2YWwYBSABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxINCgVtb2RlbBgGIAEoCRIWCg5xdWVzdGlvbnNfaGFzaBgHIAEoCRIWCg5xdWVzdGlvbl9jb3VudBgIIAEoBRIQCghoaXRfcmF0ZRgJIAEoARIWCg5maXJzdF9oaXRfcmF0ZRgKIAEoARIRCgltZWFuX3JhbmsYCyABKAESHAoUbWVhbl9yZWNpcHJvY2FsX3JhbmsYDCABKAESFgoOZmFsbGJhY2tfY291bnQYDSABKAUSEQoJdW5zZXR0bGVkGA4gASgIEicKB3Jlc3VsdHMYDyADKAsyFi5ncmFuYXJ5LnYxLlRlc3RSZXN1bHQSKQoHYW5zd2VycxjAAiABKAsyFy5ncmFuYXJ5LnYxLkFuc3dlclNjb3JlIlkKClRlc3RSZXN1bHQSEwoLcXVlc3Rpb25faWQYASABKAkSDAoEcmFuaxgCIAEoBRIoCgZhbnN3ZXIYwAIgASgLMhcuZ3JhbmFyeS52MS5BbnN3ZXJTY29yZSKBAQoUQ3JlYXRlVGVzdFJ1blJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSLgoJcmV0cmlldmFsGAIgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSEgoKcmVxdWVzdF9pZBgDIAEoCRINCgVsYWJlbBgEIAEoCSI5ChVDcmVhdGVUZXN0UnVuUmVzcG9uc2USIAoDcnVuGAEgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuIi0KE0xpc3RUZXN0UnVuc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkiOQoUTGlzdFRlc3RSdW5zUmVzcG9uc2USIQoEcnVucxgBIAMoCzITLmdyYW5hcnkudjEuVGVzdFJ1biI7ChFHZXRUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIOCgZudW1iZXIYAiABKAUiNgoSR2V0VGVzdFJ1blJlc3BvbnNlEiAKA3J1bhgBIAEoCzITLmdyYW5hcnkudjEuVGVzdFJ1biKFAQoLQW5zd2VyU2NvcmUSGAoQcGhyYXNlc19leHBlY3RlZBgBIAEoBRIXCg9waHJhc2VzX3ByZXNlbnQYAiABKAUSGgoSZG9jdW1lbnRzX2V4cGVjdGVkGAMgASgFEhcKD2RvY3VtZW50c19jaXRlZBgEIAEoBRIOCgZ0b2tlbnMYBSABKAMimAEKElRlc3RBbnN3ZXJzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxINCgVsYWJlbBgDIAEoCRIrCglxdWVzdGlvbnMYBCADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiKIAQoTVGVzdEFuc3dlcnNSZXNwb25zZRIoCgZyZXN1bHQYASABKAsyFi5ncmFuYXJ5LnYxLlRlc3RSZXN1bHRIABIiCgNydW4YAiABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW5IABINCgVxdWVyeRgDIAEoCRIMCgR0ZXh0GAQgASgJQgYKBGl0ZW0y3wgKDlF1YWxpdHlTZXJ2aWNlElYKDEdldEFuYWx5dGljcxIfLmdyYW5hcnkudjEuR2V0QW5hbHl0aWNzUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0QW5hbHl0aWNzUmVzcG9uc2UiA5ACARJ3ChdMaXN0VW5hbnN3ZXJlZFF1ZXN0aW9ucxIqLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0GisuZ3JhbmFyeS52MS5MaXN0VW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESfQoZRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9ucxIsLmdyYW5hcnkudjEuRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1JlcXVlc3QaLS5ncmFuYXJ5LnYxLkRlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAICEmUKEUxpc3RUZXN0UXVlc3Rpb25zEiQuZ3JhbmFyeS52MS5MaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJS5ncmFuYXJ5LnYxLkxpc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACARJuChRTdWdnZXN0VGVzdFF1ZXN0aW9ucxInLmdyYW5hcnkudjEuU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiguZ3JhbmFyeS52MS5TdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESYgoQU2V0VGVzdFF1ZXN0aW9ucxIjLmdyYW5hcnkudjEuU2V0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJC5ncmFuYXJ5LnYxLlNldFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAICEmsKE0RlbGV0ZVRlc3RRdWVzdGlvbnMSJi5ncmFuYXJ5LnYxLkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0GicuZ3JhbmFyeS52MS5EZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJZCg1DcmVhdGVUZXN0UnVuEiAuZ3JhbmFyeS52MS5DcmVhdGVUZXN0UnVuUmVxdWVzdBohLmdyYW5hcnkudjEuQ3JlYXRlVGVzdFJ1blJlc3BvbnNlIgOQAgISUAoLVGVzdEFuc3dlcnMSHi5ncmFuYXJ5LnYxLlRlc3RBbnN3ZXJzUmVxdWVzdBofLmdyYW5hcnkudjEuVGVzdEFuc3dlcnNSZXNwb25zZTABElYKDExpc3RUZXN0UnVucxIfLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVzcG9uc2UiA5ACARJQCgpHZXRUZXN0UnVuEh0uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVxdWVzdBoeLmdyYW5hcnkudjEuR2V0VGVzdFJ1blJlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
 
 /**
  * @generated from message granary.v1.GetAnalyticsRequest
@@ -704,6 +704,13 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
    * @generated from field: repeated granary.v1.TestResult results = 15;
    */
   results: TestResult[];
+
+  /**
+   * Set if the run tested answers. Its ranks are then those of the passages that the LLM was given.
+   *
+   * @generated from field: granary.v1.AnswerScore answers = 320;
+   */
+  answers?: AnswerScore;
 };
 
 /**
@@ -728,6 +735,13 @@ export type TestResult = Message<"granary.v1.TestResult"> & {
    * @generated from field: int32 rank = 2;
    */
   rank: number;
+
+  /**
+   * Set if the run tested answers.
+   *
+   * @generated from field: granary.v1.AnswerScore answer = 320;
+   */
+  answer?: AnswerScore;
 };
 
 /**
@@ -872,6 +886,140 @@ export const GetTestRunResponseSchema: GenMessage<GetTestRunResponse> = /*@__PUR
   messageDesc(file_granary_v1_quality, 27);
 
 /**
+ * The score of one answer, or the sum over a test run.
+ *
+ * @generated from message granary.v1.AnswerScore
+ */
+export type AnswerScore = Message<"granary.v1.AnswerScore"> & {
+  /**
+   * Number of questions that expect a phrase.
+   *
+   * @generated from field: int32 phrases_expected = 1;
+   */
+  phrasesExpected: number;
+
+  /**
+   * Number of answers that contain their phrase.
+   *
+   * @generated from field: int32 phrases_present = 2;
+   */
+  phrasesPresent: number;
+
+  /**
+   * Number of questions that expect a document.
+   *
+   * @generated from field: int32 documents_expected = 3;
+   */
+  documentsExpected: number;
+
+  /**
+   * Number of answers that cite one of their documents.
+   *
+   * @generated from field: int32 documents_cited = 4;
+   */
+  documentsCited: number;
+
+  /**
+   * Input and output tokens.
+   *
+   * @generated from field: int64 tokens = 5;
+   */
+  tokens: bigint;
+};
+
+/**
+ * Describes the message granary.v1.AnswerScore.
+ * Use `create(AnswerScoreSchema)` to create a new message.
+ */
+export const AnswerScoreSchema: GenMessage<AnswerScore> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 28);
+
+/**
+ * @generated from message granary.v1.TestAnswersRequest
+ */
+export type TestAnswersRequest = Message<"granary.v1.TestAnswersRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Overrides the retrieval settings for this run. Its field research selects the mode.
+   *
+   * @generated from field: granary.v1.RetrievalConfig retrieval = 2;
+   */
+  retrieval?: RetrievalConfig;
+
+  /**
+   * A human-readable label for the run.
+   *
+   * @generated from field: string label = 3;
+   */
+  label: string;
+
+  /**
+   * Asks these questions instead of the knowledge base's. Such a run is not recorded.
+   *
+   * @generated from field: repeated granary.v1.TestQuestion questions = 4;
+   */
+  questions: TestQuestion[];
+};
+
+/**
+ * Describes the message granary.v1.TestAnswersRequest.
+ * Use `create(TestAnswersRequestSchema)` to create a new message.
+ */
+export const TestAnswersRequestSchema: GenMessage<TestAnswersRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 29);
+
+/**
+ * @generated from message granary.v1.TestAnswersResponse
+ */
+export type TestAnswersResponse = Message<"granary.v1.TestAnswersResponse"> & {
+  /**
+   * @generated from oneof granary.v1.TestAnswersResponse.item
+   */
+  item: {
+    /**
+     * The result of the next question.
+     *
+     * @generated from field: granary.v1.TestResult result = 1;
+     */
+    value: TestResult;
+    case: "result";
+  } | {
+    /**
+     * @generated from field: granary.v1.TestRun run = 2;
+     */
+    value: TestRun;
+    case: "run";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * With result only: the question.
+   *
+   * @generated from field: string query = 3;
+   */
+  query: string;
+
+  /**
+   * With result only: the answer in Markdown. It is not stored.
+   *
+   * @generated from field: string text = 4;
+   */
+  text: string;
+};
+
+/**
+ * Describes the message granary.v1.TestAnswersResponse.
+ * Use `create(TestAnswersResponseSchema)` to create a new message.
+ */
+export const TestAnswersResponseSchema: GenMessage<TestAnswersResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 30);
+
+/**
  * Search analytics and relevance evaluation for a knowledge base.
  *
  * @generated from service granary.v1.QualityService
@@ -964,6 +1112,17 @@ export const QualityService: GenService<{
     methodKind: "unary";
     input: typeof CreateTestRunRequestSchema;
     output: typeof CreateTestRunResponseSchema;
+  },
+  /**
+   * Runs an evaluation of answers: asks each test question, and streams its result. The last message
+   * has the test run. Each question counts as an API call. Errors: those of CreateTestRun and Ask.
+   *
+   * @generated from rpc granary.v1.QualityService.TestAnswers
+   */
+  testAnswers: {
+    methodKind: "server_streaming";
+    input: typeof TestAnswersRequestSchema;
+    output: typeof TestAnswersResponseSchema;
   },
   /**
    * Lists the last 100 test runs, newest first, without their per-question results.

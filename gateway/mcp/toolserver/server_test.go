@@ -1,10 +1,9 @@
-package tools
+package toolserver
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -15,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 
+	"granary.dev/granary/gateway/tools"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -82,8 +82,8 @@ func (w *world) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchRespon
 // call calls a tool as a client does.
 func (w *world) call(t *testing.T, one, tool string, args map[string]any) *mcp.CallToolResult {
 	t.Helper()
-	server := NewServer(Config{KnowledgeBases: w, Documents: w, Searches: w}, one != "")
-	ctx := Within(t.Context(), Scope{KnowledgeBase: one, Server: "https://kb.example.com"})
+	server := New(Config{Tools: tools.Set{KnowledgeBases: w, Documents: w, Texts: w, Searches: w}}, one != "")
+	ctx := tools.Within(t.Context(), tools.Scope{KnowledgeBase: one, Server: "https://kb.example.com"})
 	here, there := mcp.NewInMemoryTransports()
 	s, err := server.Connect(ctx, here, nil)
 	if err != nil {
@@ -167,12 +167,15 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 		t.Errorf("read %d bytes of %d", got.Len(), len(w.text))
 	}
 	// A passage far behind is read with what stands around it.
-	var doc fetchOut
+	var doc struct {
+		Text, URL, Title, ID string
+		Metadata             map[string]string
+	}
 	if err := json.Unmarshal([]byte(read(w.call(t, "k0", "fetch", map[string]any{"id": "k0/long.md@2#60000"}))), &doc); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.HasPrefix(doc.Text, "All work") || !strings.Contains(doc.Text, "For the preceding text, fetch k0/long.md@3#") ||
-		!strings.Contains(doc.Text, "this is version 3, not 2") || len(doc.Metadata["team"]) > 2*valueChars {
+		!strings.Contains(doc.Text, "this is version 3, not 2") || len(doc.Metadata["team"]) > 400 {
 		t.Errorf("%.100q … %q", doc.Text, doc.Text[len(doc.Text)-400:])
 	}
 }
@@ -211,9 +214,9 @@ func TestMistakesAreAnswered_L1(t *testing.T) {
 			t.Errorf("%s %v: error %v, %q", c.tool, c.args, out.IsError, read(out))
 		}
 	}
-	server := NewServer(Config{KnowledgeBases: w, Documents: w, Searches: w}, true)
+	server := New(Config{Tools: tools.Set{Searches: w, KnowledgeBases: w}}, true)
 	here, there := mcp.NewInMemoryTransports()
-	ctx := Within(t.Context(), Scope{KnowledgeBase: "k0"})
+	ctx := tools.Within(t.Context(), tools.Scope{KnowledgeBase: "k0"})
 	s, err := server.Connect(ctx, here, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -225,21 +228,6 @@ func TestMistakesAreAnswered_L1(t *testing.T) {
 	defer func() { _, _ = c.Close(), s.Wait() }()
 	if _, err := c.CallTool(ctx, &mcp.CallToolParams{Name: "query", Arguments: map[string]any{"query": "panic"}}); err == nil || strings.Contains(err.Error(), "secret") {
 		t.Errorf("a tool that panics answers %v", err)
-	}
-}
-
-func TestIdsAreReadAsTheyAreWritten(t *testing.T) {
-	ctx := Within(t.Context(), Scope{KnowledgeBase: "kb"})
-	for in, want := range map[string]place{
-		"kb/keys.md-16af9751@2#180": {"kb", "keys.md-16af9751", 2, 180}, "kb/a": {"kb", "a", 0, 0}, "a@1": {"kb", "a", 1, 0},
-		"knowledgeBases/kb/documents/a#5": {"kb", "a", 0, 5},
-	} {
-		if got, err := parse(ctx, in); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q is %v (%v)", in, got, err)
-		}
-	}
-	if got := (place{"kb", "a", 2, 180}).String(); got != "kb/a@2#180" {
-		t.Error(got)
 	}
 }
 

@@ -1,6 +1,5 @@
-// Package tools is what assistants can do with knowledge bases by the Model Context
-// Protocol: find, read, and look for exact words. The server at /mcp has these tools, and so
-// has the command granary mcp.
+// Package tools has the read-only tools with which an LLM searches, reads, lists and counts documents.
+// MCP offers them to outside assistants, and Ask to the server's own LLM.
 //
 // Authority: none. Each tool is a client of the public API, with its caller's credential.
 //

@@ -6,9 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -27,7 +24,7 @@ type listIn struct {
 	PageToken string `json:"page_token,omitempty" jsonschema:"page_token from the previous response, to get the next page"`
 }
 
-func (t *tools) list(ctx context.Context, in listIn) (*mcp.CallToolResult, error) {
+func (t *Set) list(ctx context.Context, in listIn) (*Result, error) {
 	page, err := t.KnowledgeBases.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{PageSize: listedAtOnce, PageToken: in.PageToken})
 	if err != nil {
 		return nil, err
@@ -76,9 +73,12 @@ func described(k *v1.KnowledgeBase) string {
 func idOf(k *v1.KnowledgeBase) string { return strings.TrimPrefix(k.GetName(), "knowledgeBases/") }
 
 // visible are the ids of the knowledge bases that a request may look into, at most so many.
-func (t *tools) visible(ctx context.Context, most int32) (ids []string, more bool, err error) {
+func (t *Set) visible(ctx context.Context, most int32) (ids []string, more bool, err error) {
 	if one := scopeOf(ctx).KnowledgeBase; one != "" {
 		return []string{one}, false, nil
+	}
+	if among := scopeOf(ctx).Among; len(among) > 0 {
+		return among, false, nil
 	}
 	page, err := t.KnowledgeBases.ListKnowledgeBases(ctx, &v1.ListKnowledgeBasesRequest{PageSize: most})
 	if err != nil {
@@ -91,7 +91,7 @@ func (t *tools) visible(ctx context.Context, most int32) (ids []string, more boo
 }
 
 // base is the knowledge base that a call is about: the one that it names, or the only one.
-func (t *tools) base(ctx context.Context, asked string) (string, error) {
+func (t *Set) base(ctx context.Context, asked string) (string, error) {
 	if one := scopeOf(ctx).KnowledgeBase; one != "" {
 		return one, nil
 	}
@@ -110,6 +110,19 @@ func (t *tools) base(ctx context.Context, asked string) (string, error) {
 	return "", mistaken("knowledge_base is required. Choose one of: %s.", some(ids, more))
 }
 
+// bases returns the knowledge bases of a call that may name several, separated by commas.
+func (t *Set) bases(ctx context.Context, asked string) ([]string, error) {
+	if among := scopeOf(ctx).Among; asked == "" && len(among) > 0 {
+		return among, nil
+	}
+	list, err := t.base(ctx, asked)
+	ids := strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+	if len(ids) > maxSearched {
+		return nil, mistaken("A call can name at most %d knowledge bases.", maxSearched)
+	}
+	return ids, err
+}
+
 // some lists names, and says if there are more.
 func some(names []string, more bool) string {
 	if more {
@@ -118,30 +131,8 @@ func some(names []string, more bool) string {
 	return strings.Join(names, ", ")
 }
 
-// describe tells in the list of tools what there is to be found, so that a model knows when
-// to look for it.
-func (t *tools) describe(ctx context.Context, list *mcp.ListToolsResult) (mcp.Result, error) {
-	about, err := t.contents(ctx)
-	if err != nil {
-		if p := inprocess.ProblemOf(err); p.Status == 404 || p.Status == 400 {
-			return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: t.Explain(ctx, err)}
-		}
-		return list, nil // the tools are as good without
-	}
-	out := *list
-	out.Tools = make([]*mcp.Tool, len(list.Tools))
-	for i, tool := range list.Tools {
-		out.Tools[i] = tool
-		if tool.Name == "search" || tool.Name == "query" {
-			told := *tool
-			told.Description += " " + about
-			out.Tools[i] = &told
-		}
-	}
-	return &out, nil
-}
-
-func (t *tools) contents(ctx context.Context) (string, error) {
+// Contents describes the knowledge bases of a scope, so that a model knows when to search them.
+func (t *Set) Contents(ctx context.Context) (string, error) {
 	if one := scopeOf(ctx).KnowledgeBase; one != "" {
 		r, err := t.KnowledgeBases.GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: one})
 		if err != nil {

@@ -24,6 +24,9 @@ func Explain(ctx context.Context, err error) string {
 		return string(m)
 	}
 	p := inprocess.ProblemOf(err)
+	if e, ok := errors.AsType[*kb.Error](err); ok { // of a call inside the server
+		p = inprocess.Problem{Reason: e.Reason, Message: e.Message}
+	}
 	out := inprocess.Sentence(p.Message)
 	switch {
 	case p.RetryAfter > 0:

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -26,7 +24,7 @@ type readIn struct {
 	Markdown bool   `json:"markdown,omitempty" jsonschema:"format headings and tables as Markdown"`
 }
 
-func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error) {
+func (t *Set) read(ctx context.Context, in readIn) (*Result, error) {
 	p, err := parse(ctx, in.ID)
 	if err != nil {
 		return nil, err
@@ -35,6 +33,9 @@ func (t *tools) read(ctx context.Context, in readIn) (*mcp.CallToolResult, error
 		if p.offset = *in.Offset; p.offset < 0 {
 			return nil, mistaken("offset must not be negative.")
 		}
+	}
+	if t.Texts == nil {
+		return t.readChunks(ctx, p, capped(in.MaxChars, readChars, maxReadChars))
 	}
 	format := v1.TextFormat_TEXT_FORMAT_UNSPECIFIED
 	if in.Markdown {
@@ -99,12 +100,12 @@ func (p place) at(version, offset int64) place {
 }
 
 // from reads a text from an offset on.
-func (t *tools) from(ctx context.Context, p place, most int) (part, error) {
+func (t *Set) from(ctx context.Context, p place, most int) (part, error) {
 	return t.formatted(ctx, p, most, v1.TextFormat_TEXT_FORMAT_UNSPECIFIED)
 }
 
-func (t *tools) formatted(ctx context.Context, p place, most int, format v1.TextFormat) (part, error) {
-	r, err := t.Documents.GetDocumentText(ctx, &v1.GetDocumentTextRequest{Name: p.name(), Offset: p.offset, MaxBytes: int32(most), Version: p.version, Format: format})
+func (t *Set) formatted(ctx context.Context, p place, most int, format v1.TextFormat) (part, error) {
+	r, err := t.Texts.GetDocumentText(ctx, &v1.GetDocumentTextRequest{Name: p.name(), Offset: p.offset, MaxBytes: int32(most), Version: p.version, Format: format})
 	if err != nil {
 		return part{}, err
 	}
@@ -116,7 +117,7 @@ func (t *tools) formatted(ctx context.Context, p place, most int, format v1.Text
 }
 
 // part reads a whole text or, if it is longer than that, what is around a place in it.
-func (t *tools) part(ctx context.Context, p place, most int) (part, error) {
+func (t *Set) part(ctx context.Context, p place, most int) (part, error) {
 	whole, err := t.from(ctx, p.at(p.version, 0), most)
 	if err != nil || whole.next() == 0 || p.offset == 0 || p.offset >= whole.total {
 		return whole, err

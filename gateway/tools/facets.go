@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -29,7 +27,7 @@ type facetsIn struct {
 	Filter        string `json:"filter,omitempty" jsonschema:"count only the documents that match this filter expression"`
 }
 
-func (t *tools) facets(ctx context.Context, in facetsIn) (*mcp.CallToolResult, error) {
+func (t *Set) facets(ctx context.Context, in facetsIn) (*Result, error) {
 	base, err := t.base(ctx, in.KnowledgeBase)
 	if err != nil {
 		return nil, err
@@ -51,7 +49,10 @@ func (t *tools) facets(ctx context.Context, in facetsIn) (*mcp.CallToolResult, e
 	if r.GetMoreFields() || listed != out.String() {
 		listed += "\n[The list is incomplete. Pass field, prefix or filter to narrow it.]\n"
 	}
-	return text(listed + "\n" + filterAbout), nil
+	if in.Filter != "" {
+		listed = "Filter: " + clip.Runes(in.Filter, facetValueChars) + "\n" + listed
+	}
+	return listing("Document counts by field", listed, "\n"+filterAbout), nil
 }
 
 func facetLine(f *v1.Facet) string {

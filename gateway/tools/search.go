@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -50,7 +48,7 @@ type searchResult struct {
 	URL   string `json:"url"`
 }
 
-func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, error) {
+func (t *Set) search(ctx context.Context, in searchIn) (*Result, error) {
 	bases, more, err := t.visible(ctx, maxSearched)
 	if err != nil {
 		return nil, err
@@ -66,8 +64,7 @@ func (t *tools) search(ctx context.Context, in searchIn) (*mcp.CallToolResult, e
 		return nil, err
 	}
 	for _, hit := range found.GetHits()[:min(searchResults, len(found.GetHits()))] {
-		p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
-		out.Results = append(out.Results, searchResult{p.String(), titleOf(hit), clip.Runes(hit.GetText(), resultChars), hitLink(ctx, hit)})
+		out.Results = append(out.Results, searchResult{ID(hit), titleOf(hit), clip.Runes(hit.GetText(), resultChars), hitLink(ctx, hit)})
 	}
 	out.Message = strings.TrimSpace(failureNote(found) + " " + inprocess.CorrectionNote(found.GetCorrections()))
 	if more {
@@ -84,7 +81,7 @@ func setTargets(req *v1.SearchRequest, ids []string) {
 		return
 	}
 	for _, id := range ids {
-		req.KnowledgeBases = append(req.KnowledgeBases, &v1.SearchTarget{KnowledgeBase: strings.TrimSpace(id)})
+		req.KnowledgeBases = append(req.KnowledgeBases, &v1.SearchTarget{KnowledgeBase: id})
 	}
 }
 
@@ -114,7 +111,7 @@ type fetchOut struct {
 	Metadata map[string]string `json:"metadata"`
 }
 
-func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, error) {
+func (t *Set) fetch(ctx context.Context, in fetchIn) (*Result, error) {
 	p, err := parse(ctx, in.ID)
 	if err != nil {
 		return nil, err
@@ -151,7 +148,7 @@ func (t *tools) fetch(ctx context.Context, in fetchIn) (*mcp.CallToolResult, err
 }
 
 // object answers with a JSON object, as text and as itself.
-func object(v any) (*mcp.CallToolResult, error) {
+func object(v any) (*Result, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false) // a model reads it
@@ -159,6 +156,6 @@ func object(v any) (*mcp.CallToolResult, error) {
 		return nil, err
 	}
 	out := text(strings.TrimSpace(b.String()))
-	out.StructuredContent = v
+	out.Object = v
 	return out, nil
 }

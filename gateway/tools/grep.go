@@ -8,8 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -40,25 +38,30 @@ type line struct {
 
 // grep asks the index for the phrase, and shows the lines of what it finds: no text that lacks
 // it is read, however large the knowledge base is.
-func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error) {
+func (t *Set) grep(ctx context.Context, in grepIn) (*Result, error) {
 	pattern := strings.TrimSpace(in.Pattern)
 	if pattern == "" {
 		return nil, mistaken("pattern must not be empty.")
 	}
-	base, err := t.base(ctx, in.KnowledgeBase)
+	bases, err := t.bases(ctx, in.KnowledgeBase)
 	if err != nil {
 		return nil, err
 	}
-	r, err := t.Searches.Search(ctx, &v1.SearchRequest{KnowledgeBase: base, Filter: inNames(in.Path),
+	req := &v1.SearchRequest{Filter: inNames(in.Path),
 		Query: `"` + strings.ReplaceAll(pattern, `"`, " ") + `"`,
 		Retrieval: &v1.RetrievalConfig{Mode: v1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TopN: new(int32(grepHits)),
-			Diversity: new(0.0), MinScore: new(0.0), MaxPerDocument: new(int32(0)), Rerank: new(false)}})
+			Diversity: new(0.0), MinScore: new(0.0), MaxPerDocument: new(int32(0)), Rerank: new(false)}}
+	setTargets(req, bases)
+	r, err := t.Searches.Search(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	var lines []line
+	result := &Result{}
 	for _, hit := range r.GetHits() {
-		lines = append(lines, linesOf(hit, pattern)...)
+		if found := linesOf(hit, pattern); len(found) > 0 {
+			lines, result.Hits = append(lines, found...), append(result.Hits, hit)
+		}
 	}
 	slices.SortStableFunc(lines, func(a, b line) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.document, b.document), cmp.Compare(a.offset, b.offset))
@@ -75,9 +78,10 @@ func (t *tools) grep(ctx context.Context, in grepIn) (*mcp.CallToolResult, error
 		fmt.Fprintf(&out, "%s: %s\n", l.place, l.text)
 	}
 	if len(lines) > grepLines || len(r.GetHits()) == grepHits {
-		out.WriteString("\n[More lines may match. Narrow the search with path or more words.]\n")
+		result.Note = "[More lines may match. Narrow the search with path or more words.]"
 	}
-	return text(strings.TrimSpace(out.String())), nil
+	result.Text = strings.TrimSpace(out.String() + "\n" + result.Note)
+	return result, nil
 }
 
 // distinctLines removes from sorted lines what chunks share: overlapping sentences, and the headers of tables.

@@ -42,6 +42,11 @@ func placeOf(document string, version, offset int64) place {
 	return place{parts[1], parts[3], version, offset}
 }
 
+// ID returns the id by which tools read on from a hit.
+func ID(hit *v1.Hit) string {
+	return placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart()).String()
+}
+
 // parse reads an id, and what models make of one: without version or place, or as the API
 // has it.
 func parse(ctx context.Context, id string) (place, error) {

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/modelcontextprotocol/go-sdk/mcp"
-
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -18,7 +16,7 @@ const (
 		"most relevant first. Use quotation marks for an exact phrase. Pass a passage's id to read for the surrounding " +
 		"text."
 	filterAbout = `A filter looks like metadata.team = "search" AND (type = "application/pdf" OR name : "*.md") AND created >= 2026-01-31. ` +
-		"Fields: name, title, type, language, page, created, document, metadata.KEY. Operators: = != < <= > >= IN, and : for contains. " +
+		"Fields: name, title, type, language, page, date (of the document), created (when it was added), document, metadata.KEY. Operators: = != < <= > >= IN, and : for contains. " +
 		`A list matches if any item does; metadata.tags ALL ["a", "b"] requires both. list_facets shows the keys and values.`
 )
 
@@ -32,18 +30,18 @@ const (
 type queryIn struct {
 	Query         string `json:"query" jsonschema:"the search query, as a full question or sentence"`
 	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id, or several separated by commas; optional if there is only one"`
-	Filter        string `json:"filter,omitempty" jsonschema:"filter expression that restricts the documents, such as metadata.team = \"search\" AND type = \"application/pdf\" AND created >= 2026-01-31"`
+	Filter        string `json:"filter,omitempty" jsonschema:"filter expression that restricts the documents, such as metadata.team = \"search\" AND type = \"application/pdf\" AND date >= 2026-01-31"`
 	TopN          int    `json:"top_n,omitempty" jsonschema:"maximum number of passages (default 8, at most 50)"`
 	MaxChars      int    `json:"max_chars,omitempty" jsonschema:"maximum characters in the response (default 12000, at most 40000)"`
 }
 
-func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, error) {
-	base, err := t.base(ctx, in.KnowledgeBase)
+func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
+	bases, err := t.bases(ctx, in.KnowledgeBase)
 	if err != nil {
 		return nil, err
 	}
 	req := &v1.SearchRequest{Query: in.Query, Filter: in.Filter, Retrieval: &v1.RetrievalConfig{TopN: new(int32(capped(in.TopN, queryTop, maxQueryTop)))}}
-	setTargets(req, strings.Split(base, ","))
+	setTargets(req, bases)
 	r, err := t.Searches.Search(ctx, req)
 	if err != nil {
 		return nil, err
@@ -65,7 +63,7 @@ func (t *tools) query(ctx context.Context, in queryIn) (*mcp.CallToolResult, err
 		}
 		out.WriteString(one)
 	}
-	return text(strings.TrimSpace(out.String())), nil
+	return &Result{Text: strings.TrimSpace(out.String()), Hits: r.GetHits(), Note: strings.Join(notes(r), " ")}, nil
 }
 
 // notes say what a reader has to know of an answer.
@@ -93,8 +91,7 @@ func notes(r *v1.SearchResponse) []string {
 
 // passage is a hit as a model reads it.
 func passage(ctx context.Context, n int, hit *v1.Hit) string {
-	p := placeOf(hit.GetDocument(), hit.GetVersion(), hit.GetStart())
-	head := fmt.Sprintf("\n%d. %s\nid: %s", n, titleOf(hit), p)
+	head := fmt.Sprintf("\n%d. %s\nid: %s", n, titleOf(hit), ID(hit))
 	if hit.GetPage() > 0 {
 		head += fmt.Sprintf(", page %d", hit.GetPage())
 	}

@@ -1,0 +1,59 @@
+package tenantgrain
+
+import (
+	"cmp"
+	"slices"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/settings"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const (
+	metricLLMTokens = "llm_tokens_per_day"
+	// llmTokensCounter has the tokens of one day, which is its epoch. Unlike calls they are not leased, because
+	// their number is known only afterwards.
+	llmTokensCounter = "llm-tokens"
+)
+
+func isLLMTokens(c journal.Counter) bool { return c.Name == llmTokensCounter }
+
+// llmTokens returns today's counter.
+func (b *base) llmTokens() journal.Counter {
+	today := int64(journal.DayOf(b.cfg.Now()))
+	if i := slices.IndexFunc(b.counters, isLLMTokens); i >= 0 && b.counters[i].Epoch == today {
+		return b.counters[i]
+	}
+	return journal.Counter{Name: llmTokensCounter, Epoch: today}
+}
+
+func (b *base) llmQuota() *granaryv1.Quota {
+	used, limit := b.llmTokens(), cmp.Or(b.tenant.Limits().LLMTokensPerDay, settings.Unlimited)
+	day := journal.Day(used.Epoch)
+	return &granaryv1.Quota{Metric: metricLLMTokens, Limit: limit, Base: limit, Used: used.Value, Remaining: max(0, limit-used.Value),
+		WindowStart: wire.Timestamp(day.Time()), ResetTime: wire.Timestamp((day + 1).Time())}
+}
+
+// chargeLLMTokens adds the tokens of an answer, and replies with the quota.
+func (g *tenantGrain) chargeLLMTokens(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_ChargeLlmTokens) {
+	reply := func() {
+		c.Reply(&nodev1.TenantReply{Result: &nodev1.TenantReply_LlmTokens{LlmTokens: g.llmQuota()}}, nil)
+	}
+	if op.ChargeLlmTokens.GetTokens() <= 0 {
+		reply()
+		return
+	}
+	used := g.llmTokens()
+	used.Value += op.ChargeLlmTokens.GetTokens()
+	w, err := g.EnqueueCounters([]journal.Counter{used})
+	if err != nil {
+		c.Reply(nil, err)
+		return
+	}
+	g.counters = append(slices.DeleteFunc(slices.Clone(g.counters), isLLMTokens), used)
+	w.Done = grain.OrReply(c, reply)
+	g.Flush()
+}

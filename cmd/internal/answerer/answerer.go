@@ -1,0 +1,160 @@
+// Package answerer connects the gateway, which speaks in messages of the API, to the LLM client, which knows none.
+// It also records the metrics of answers.
+package answerer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/gateway/service/search"
+	"granary.dev/granary/gateway/tools"
+	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/service"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+type answerer struct {
+	writer *answer.Writer
+	count  *metrics.Answers
+	log    *slog.Logger
+}
+
+// New returns an answerer that uses w.
+func New(w *answer.Writer, count *metrics.Answers, log *slog.Logger) search.Answerer {
+	return answerer{w, count, log}
+}
+
+func questionOf(req *v1.AskRequest, hits []*v1.Hit, used *search.TokenUsage) answer.Question {
+	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens()), Today: time.Now(), Usage: (*answer.Usage)(used)}
+	for _, t := range req.GetHistory() {
+		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
+	}
+	for _, h := range hits {
+		q.Passages = append(q.Passages, passageOf(h))
+	}
+	return q
+}
+
+func passageOf(h *v1.Hit) answer.Passage {
+	title := append([]string{cmp.Or(h.GetDisplayName(), h.GetTitle(), h.GetSourceUrl())}, h.GetHeadings()...)
+	p := answer.Passage{Title: strings.Join(title, " › "), Text: h.GetText(), URL: h.GetSourceUrl()}
+	if h.GetDocumentTime() != nil {
+		p.Date = h.GetDocumentTime().AsTime()
+	}
+	if h.GetDocument() != "" {
+		p.ID = tools.ID(h)
+	}
+	return p
+}
+
+func statementOf(s answer.Statement, hits []*v1.Hit) *v1.AnswerStatement {
+	out := &v1.AnswerStatement{Text: s.Text, Uncited: len(s.Passages) == 0, UnsupportedFigures: s.Unsupported}
+	for _, n := range s.Passages {
+		h := hits[n-1]
+		out.Citations = append(out.Citations, &v1.Citation{Hit: int32(n), Document: h.GetDocument(), Version: h.GetVersion(),
+			Start: h.GetStart(), End: h.GetEnd(), Page: h.GetPage()})
+	}
+	return out
+}
+
+func (a answerer) countTokens(before search.TokenUsage, now *search.TokenUsage) {
+	a.count.AddTokens(now.Input-before.Input, now.Output-before.Output)
+}
+
+// Budget implements [search.Answerer].
+func (a answerer) Budget() (b evidence.Budget) {
+	b.Prompt, b.Document = a.writer.Budget()
+	return b
+}
+
+// Plan implements [search.Answerer].
+func (a answerer) Plan(ctx context.Context, req *v1.AskRequest, used *search.TokenUsage) search.QueryPlan {
+	defer a.countTokens(*used, used)
+	return search.QueryPlan(a.writer.Plan(ctx, questionOf(req, nil, used)))
+}
+
+// Research implements [search.Answerer].
+func (a answerer) Research(ctx context.Context, req *v1.AskRequest, r *evidence.Research, used *search.TokenUsage) error {
+	defer a.countTokens(*used, used)
+	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r})
+	if r.Keep(found.Passages); found.Limit != "" {
+		r.Gaps = append(r.Gaps, fmt.Sprintf("Research stopped at %s, so the answer may be incomplete.", found.Limit))
+	}
+	if found.Cause != nil {
+		a.log.WarnContext(ctx, "the language model failed during research", "error", found.Cause)
+	}
+	return err
+}
+
+type toolbox struct{ *evidence.Research }
+
+// Tools implements [answer.Toolbox].
+func (t toolbox) Tools() (out []answer.Tool) {
+	for _, tool := range t.Research.Tools {
+		out = append(out, answer.Tool{Name: tool.Name, Description: tool.Description, Parameters: tool.Schema})
+	}
+	return out
+}
+
+// Passage implements [answer.Toolbox].
+func (t toolbox) Passage(index int) answer.Passage { return passageOf(t.Hits[index]) }
+
+// Answer implements [search.Answerer].
+func (a answerer) Answer(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *search.TokenUsage, tell func(*v1.AnswerStatement) error) (*v1.AnswerEnd, error) {
+	defer a.countTokens(*used, used)
+	q, began := questionOf(req, e.Hits, used), time.Now()
+	q.Required = e.Required
+	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return tell(statementOf(s, e.Hits)) })
+	if err != nil {
+		if failed, ok := errors.AsType[*pipeline.Error](err); ok {
+			a.count.Ended(metrics.AnswerFailed, time.Since(began))
+			a.log.WarnContext(ctx, "failed to generate an answer", "error", failed)
+		}
+		return nil, answerError(err)
+	}
+	if end.Unread > 0 {
+		e.Gaps = append(e.Gaps, fmt.Sprintf("A limit was reached before the last %d of %d passages were read.", end.Unread, e.Required))
+	}
+	out := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED, CutShort: end.Truncated, Model: end.Model}
+	outcome := metrics.AnswerCited
+	switch {
+	case end.Refused || end.Cited+end.Uncited == 0:
+		outcome = metrics.AnswerNotFound
+		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "The retrieved passages do not answer the question."
+	case end.Cited == 0:
+		outcome = metrics.AnswerUncited
+		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The answer cites no sources and may be hallucinated."
+	}
+	a.count.Ended(outcome, time.Since(began))
+	return out, nil
+}
+
+// answerError is what a caller is told of a model that failed, or was not asked.
+func answerError(err error) error {
+	if refused, ok := errors.AsType[*breaker.Error](err); ok {
+		if refused.Reason == breaker.ReasonFull {
+			return kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
+		}
+		return kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "The language model failed repeatedly, so its circuit breaker is open. Retry later.").
+			With("cause", refused.Reason).After(max(time.Until(refused.RetryAt), time.Second))
+	}
+	failed, ok := errors.AsType[*pipeline.Error](err)
+	if !ok {
+		return err
+	}
+	out := kb.Errorf(kb.CodeUnavailable, kb.ReasonAnswersUnavailable, "%s", failed.Message).With("cause", failed.Reason)
+	if after, asked := service.RetryAfter(err); asked {
+		out = out.After(after)
+	}
+	return out
+}

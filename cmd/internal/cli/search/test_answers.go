@@ -1,0 +1,99 @@
+package search
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/kb"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// NewTestAnswersCmd returns the command "granary kb test-answers".
+func NewTestAnswersCmd(a *cmdutil.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "test-answers NAME",
+		Short: "Score the LLM's answers to test questions, with and without research mode",
+		Long: `Asks each test question, and counts the answers that contain the expected phrase, those that cite an
+expected document, and the tokens used. Each mode is recorded as a test run, unless the questions
+come from a file. See "granary kb compare" for its format.`,
+		Example: `  granary kb test-answers handbook
+  granary kb test-answers handbook --questions questions.csv --research=false`,
+		Args: cmdutil.ArgRange(1, []string{"NAME"}),
+	}
+	file := cmd.Flags().String("questions", "", "`file` with up to 200 test questions, or - for standard input")
+	research := cmd.Flags().Bool("research", false, "test only research mode, or with --research=false only the default mode")
+	label := cmd.Flags().String("label", "", "label of the test runs")
+	set := cmdutil.AddSettings(cmd, "retrieval.")
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
+		req := &granaryv1.TestAnswersRequest{KnowledgeBase: resource.KBName(args[0]), Label: *label, Retrieval: &granaryv1.RetrievalConfig{}}
+		proto.Merge(req.GetRetrieval(), set.Config.GetRetrieval())
+		if *file != "" {
+			list, err := loadQuestions(ctx, a, s, out, args[0], *file)
+			if err != nil {
+				return err
+			}
+			req.Questions = questionProtos(list)
+		}
+		if cmd.Flags().Changed("research") {
+			return testAnswers(ctx, s, out, req, *research)
+		}
+		return testAnswers(ctx, s, out, req, false, true)
+	})
+	return cmd
+}
+
+func questionProtos(list []kb.TestQuestion) (out []*granaryv1.TestQuestion) {
+	for _, q := range list {
+		question := &granaryv1.TestQuestion{Query: q.Query, Phrase: q.Phrase}
+		for _, id := range q.Documents {
+			question.Documents = append(question.Documents, &granaryv1.ExpectedDocument{Id: id})
+		}
+		out = append(out, question)
+	}
+	return out
+}
+
+// testAnswers runs the test in each mode. It reports each answer as it is scored, and then the sums.
+func testAnswers(ctx context.Context, s *cmdutil.Session, out *output.Printer, req *granaryv1.TestAnswersRequest, modes ...bool) error {
+	var rows [][]output.Cell
+	for _, research := range modes {
+		mode := "default"
+		if req.Retrieval.Research = &research; research {
+			mode = "research"
+		}
+		stream, err := s.Quality.TestAnswers(ctx, req)
+		if err != nil {
+			return err
+		}
+		err = cmdutil.ReceiveAll(stream, func(m *granaryv1.TestAnswersResponse) error {
+			switch {
+			case out.JSON:
+				return out.Message(m)
+			case m.GetRun() != nil:
+				phrases, documents, tokens := scoreTexts(m.GetRun().GetAnswers())
+				rows = append(rows, output.Cells(mode, phrases, documents, tokens))
+			default:
+				phrases, documents, tokens := scoreTexts(m.GetResult().GetAnswer())
+				out.Notef("%s: phrase %s, document %s, %s tokens: %s", mode, phrases, documents, tokens, output.OneLine(m.GetQuery()))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !out.JSON {
+		out.Table([]string{"MODE", "PHRASE PRESENT", "DOCUMENT CITED", "TOKENS"}, rows)
+	}
+	return out.WriteErr
+}
+
+func scoreTexts(a *granaryv1.AnswerScore) (phrases, documents, tokens string) {
+	return fmt.Sprintf("%d/%d", a.GetPhrasesPresent(), a.GetPhrasesExpected()), fmt.Sprintf("%d/%d", a.GetDocumentsCited(), a.GetDocumentsExpected()), fmt.Sprint(a.GetTokens())
+}

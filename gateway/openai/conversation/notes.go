@@ -1,0 +1,52 @@
+package conversation
+
+import (
+	"slices"
+	"strings"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Warnings go into the text of an answer, because chat front ends show no other field.
+
+// WithMarks returns the text of a statement, followed by marks and by a warning about its unsupported figures.
+func WithMarks(s *v1.AnswerStatement, marks string) string {
+	if figures := s.GetUnsupportedFigures(); len(figures) > 0 {
+		marks = strings.TrimSpace(marks + " (not in the source: " + Escape(strings.Join(figures, "; ")) + ")")
+	}
+	said := strings.TrimRight(s.GetText(), " \t\r\n")
+	switch {
+	case marks == "":
+	case endsBlock(said):
+		marks = "\n\n" + marks
+	default:
+		marks = " " + marks
+	}
+	return said + marks + s.GetText()[len(said):]
+}
+
+// PartialNote returns a paragraph on what an answer lacks, or "".
+func PartialNote(end *v1.AnswerEnd) string {
+	if !end.GetPartial() {
+		return ""
+	}
+	return "\n\n" + Escape(end.GetMessage())
+}
+
+// endsBlock reports whether text ends with a code block, a table or a display formula, which a
+// citation on the same line would break.
+func endsBlock(text string) bool {
+	return slices.ContainsFunc([]string{"```", "|", "$$", `\]`}, func(end string) bool { return strings.HasSuffix(text, end) })
+}
+
+// Escape returns untrusted text on one line, in a form that Markdown shows as it is.
+func Escape(s string) string {
+	var b strings.Builder
+	for _, r := range strings.Join(strings.Fields(s), " ") {
+		if r < 0x80 && strings.ContainsRune("\\`*_{}[]()<>#+!|&~:", r) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
+}

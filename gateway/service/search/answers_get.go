@@ -1,0 +1,121 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/internal/domain/answertext"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// maxSources is the most documents that an answer can depend on and still be retrieved. Each costs a write.
+const maxSources = 200
+
+func citesOnlyDocuments(s *v1.AnswerStatement) bool {
+	return !s.GetUncited() && !slices.ContainsFunc(s.GetCitations(), func(c *v1.Citation) bool { return c.GetDocument() == "" })
+}
+
+// sourcesOf returns the versions of the documents that an answer may quote, or nil if they are unknown. Text without
+// sources of its own may come from anything that the LLM read.
+func sourcesOf(whole *v1.GetAnswerResponse, e *evidence.Evidence, history []storedTurn) map[string]int64 {
+	out, all := make(map[string]int64), whole.GetEnd().GetPartial() // its message can name a document
+	for _, s := range whole.GetStatements() {
+		all = all || !citesOnlyDocuments(s)
+		for _, c := range s.GetCitations() {
+			out[c.GetDocument()] = c.GetVersion()
+		}
+	}
+	if all {
+		for _, d := range e.Listed {
+			out[d.GetDocument()] = d.GetVersion()
+		}
+		for _, h := range e.Hits {
+			out[h.GetDocument()] = h.GetVersion()
+		}
+	}
+	for _, t := range history { // also the derived queries can quote earlier answers
+		maps.Copy(out, t.Versions)
+	}
+	if delete(out, ""); all && e.HasFacets || len(out) > maxSources {
+		return nil
+	}
+	return out
+}
+
+// citedPlaces returns the hits of an answer with only the positions of the cited ones.
+func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
+	found := whole.GetFound()
+	out := &v1.SearchResponse{Revision: found.GetRevision(), KnowledgeBases: found.GetKnowledgeBases()}
+	for range found.GetHits() {
+		out.Hits = append(out.Hits, &v1.Hit{})
+	}
+	for _, s := range whole.GetStatements() {
+		for _, c := range s.GetCitations() {
+			h := found.GetHits()[c.GetHit()-1]
+			out.Hits[c.GetHit()-1] = &v1.Hit{Document: h.GetDocument(), DisplayName: h.GetDisplayName(), Version: h.GetVersion(), Chunk: h.GetChunk(),
+				Headings: h.GetHeadings(), Start: h.GetStart(), End: h.GetEnd(), Page: h.GetPage(), SourceUrl: h.GetSourceUrl()}
+		}
+	}
+	return out
+}
+
+// storeWhole stores what GetAnswer returns, as a turn whose answer is that message. It is erased with any of its
+// sources, and so is not stored if they are nil.
+func (s answers) storeWhole(ctx context.Context, req *v1.AskRequest, id string, whole *v1.GetAnswerResponse, sources map[string]int64) {
+	if sources == nil {
+		return
+	}
+	whole.Found = citedPlaces(whole)
+	data, err := protojson.Marshal(whole)
+	turn := storedTurn{Answer: string(data), Documents: slices.Sorted(maps.Keys(sources)), Versions: sources, Asked: whole.GetCreateTime().AsTime()}
+	if err == nil {
+		data, err = json.Marshal(turn)
+	}
+	if err == nil {
+		key, _ := conversationKey(ctx, req.GetAsUser(), id)
+		turn.Answer = string(data)
+		err = s.storeAnswer(ctx, answertext.WholeKey(key), turn, req.GetAsUser())
+	}
+	if err != nil {
+		s.Log.WarnContext(ctx, "failed to store an answer", "error", err)
+	}
+}
+
+// GetAnswer implements the service.
+func (s answers) GetAnswer(ctx context.Context, req *v1.GetAnswerRequest) (*v1.GetAnswerResponse, error) {
+	_, key, err := s.readConversation(ctx, req.GetAsUser(), req.GetAnswerId())
+	if err != nil {
+		return nil, err
+	}
+	data, err := s.texts(ctx).Get(ctx, answertext.WholeKey(key))
+	stored := make([]storedTurn, 1)
+	if data != "" {
+		if err = json.Unmarshal([]byte(data), &stored[0]); err == nil {
+			err = s.dropUnreadableAnswers(ctx, stored, req.GetAsUser())
+		}
+	}
+	if err != nil || stored[0].Answer == "" {
+		return nil, cmp.Or(err, answerNotFound())
+	}
+	out := &v1.GetAnswerResponse{}
+	return out, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal([]byte(stored[0].Answer), out)
+}
+
+// DeleteAnswer implements the service.
+func (s answers) DeleteAnswer(ctx context.Context, req *v1.DeleteAnswerRequest) (*v1.DeleteAnswerResponse, error) {
+	_, key, err := s.readConversation(ctx, req.GetAsUser(), req.GetAnswerId())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.texts(ctx).Delete(ctx, key); err != nil {
+		return nil, err
+	}
+	return &v1.DeleteAnswerResponse{}, s.cfg.Conversations.DeleteEntry(ctx, caller.FromContext(ctx).Principal.Tenant, key)
+}

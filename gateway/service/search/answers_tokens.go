@@ -1,0 +1,52 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// TokenUsage counts the LLM tokens of one answer.
+type TokenUsage struct {
+	Input, Output int64
+	Estimated     bool
+	Allowance     int64 // what the tenant had left when the answer began; 0: no limit
+}
+
+const chargeTimeout = 10 * time.Second
+
+// admitTokens refuses a question if the tenant has no LLM tokens left today.
+func (s answers) admitTokens(ctx context.Context) (*TokenUsage, error) {
+	quota, err := s.addTokens(ctx, 0)
+	if quota != nil && quota.GetRemaining() <= 0 {
+		err = kb.Errorf(kb.CodeResourceExhausted, kb.ReasonLLMTokenLimit, "The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
+			With("limit", fmt.Sprint(quota.GetLimit())).After(time.Until(quota.GetResetTime().AsTime()))
+	}
+	return &TokenUsage{Allowance: quota.GetRemaining()}, err
+}
+
+// chargeTokens records the tokens of an answer, also if its caller has left.
+func (s answers) chargeTokens(ctx context.Context, used *TokenUsage) {
+	if n := used.Input + used.Output; n > 0 {
+		if _, err := s.addTokens(context.WithoutCancel(ctx), n); err != nil {
+			s.Log.WarnContext(ctx, "failed to record LLM tokens", "tokens", n, "error", err)
+		}
+	}
+}
+
+// addTokens returns the tenant's quota. It is nil while a node of an earlier release, which has none, serves the tenant.
+func (s answers) addTokens(ctx context.Context, n int64) (*v1.Quota, error) {
+	ctx, cancel := context.WithTimeout(ctx, chargeTimeout)
+	defer cancel()
+	reply, err := s.AskTenantWith(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ChargeLlmTokens{ChargeLlmTokens: &nodev1.ChargeLlmTokens{Tokens: n}}},
+		caller.SystemHeader(caller.FromContext(ctx).Principal.Tenant))
+	if kb.Is(err, kb.ReasonUnknownOperation) {
+		return nil, nil
+	}
+	return reply.GetLlmTokens(), err
+}

@@ -1,0 +1,65 @@
+package search
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// toolAPI serves the reads of tools inside a call of Ask. It implements evidence.API.
+type toolAPI struct {
+	*base
+	asUser *v1.EndUser
+}
+
+// actingAs returns a context for further reads of a call. The audit record keeps the revision and the reason of its search.
+func actingAs(ctx context.Context, user *v1.EndUser) context.Context {
+	own := *caller.FromContext(ctx)
+	own.AsUser = user
+	return caller.WithCall(ctx, &own)
+}
+
+// Search implements tools.Searches.
+func (a toolAPI) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	req.AsUser = a.asUser
+	if err := a.Validate(req); err != nil {
+		return nil, err
+	}
+	return searches{a.base}.Search(actingAs(ctx, a.asUser), req)
+}
+
+// ListFacets implements tools.Searches.
+func (a toolAPI) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {
+	if err := a.Validate(req); err != nil {
+		return nil, err
+	}
+	return searches{a.base}.ListFacets(actingAs(ctx, a.asUser), req)
+}
+
+// GetDocument implements tools.Documents.
+func (a toolAPI) GetDocument(ctx context.Context, req *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
+	reply, err := a.askOwner(ctx, req, req.GetName(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: req}})
+	return &v1.GetDocumentResponse{Document: reply.GetDocument()}, err
+}
+
+// ListChunks implements tools.Documents.
+func (a toolAPI) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*v1.ListChunksResponse, error) {
+	reply, err := a.askOwner(ctx, req, req.GetParent(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: req}})
+	return rpc.Result(reply.GetChunks(), err)
+}
+
+func (a toolAPI) askOwner(ctx context.Context, req proto.Message, document string, call *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	owner, err := rpc.DocumentOwner("name", document)
+	if err == nil {
+		err = a.Validate(req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.AskKnowledgeBase(actingAs(ctx, a.asUser), owner, call, "")
+}

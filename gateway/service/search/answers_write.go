@@ -1,0 +1,98 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// answer sends the steps, the passages, the statements and the end, and charges the tokens.
+func (s answers) answer(ctx context.Context, req *v1.AskRequest, send func(*v1.AskResponse) error) error {
+	if req.Research == nil && req.GetRetrieval() != nil {
+		req.Research = req.GetRetrieval().Research
+	}
+	if p := caller.FromContext(ctx).Principal; p.Scoped && !p.Claims.GetScope().GetResearch() {
+		if req.GetResearch() {
+			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonResearchNotAllowed, "This credential does not allow research mode. Use a scoped token that was created with research.")
+		}
+		req.Research = new(false)
+	}
+	used, err := s.admitTokens(ctx)
+	if err != nil {
+		return err
+	}
+	end, err := s.write(ctx, req, used, send)
+	if s.chargeTokens(ctx, used); err != nil {
+		return err
+	}
+	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})
+}
+
+// write sends all but the end of an answer.
+func (s answers) write(ctx context.Context, req *v1.AskRequest, used *TokenUsage, send func(*v1.AskResponse) error) (*v1.AnswerEnd, error) {
+	turn := newTurn(req.GetQuestion())
+	r, err := s.retrieve(ctx, req, used)
+	if err != nil {
+		return nil, err
+	}
+	e := evidence.New(toolAPI{s.base, req.GetAsUser()}, req, r.found)
+	e.Complete(ctx, cmp.Or(r.plan.Standalone, req.GetQuestion()), s.cfg.Answers.Budget())
+	steps := 0
+	if !e.Summary && (req.GetResearch() || req.Research == nil && r.found.GetApplied().GetConfig().GetRetrieval().GetResearch()) {
+		if steps, err = s.research(ctx, req, e, used, send); err != nil {
+			return nil, err
+		}
+	}
+	r.found.Hits = e.Hits
+	first := &v1.AskResponse{Item: &v1.AskResponse_Found{Found: r.found}, Queries: append([]string{req.GetQuestion()}, r.plan.Queries...)}
+	if req.GetStore() {
+		first.AnswerId = uuid.NewString()
+	}
+	if err := send(first); err != nil {
+		return nil, err
+	}
+	whole := &v1.GetAnswerResponse{Found: r.found, Queries: first.GetQueries(), ClientData: req.GetClientData(), CreateTime: timestamppb.New(turn.Asked)}
+	end := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, Message: "No relevant passages were found."}
+	if len(e.Hits) > 0 {
+		end, err = s.cfg.Answers.Answer(ctx, req, e, used, func(said *v1.AnswerStatement) error {
+			turn.add(said)
+			whole.Statements = append(whole.Statements, said)
+			return send(&v1.AskResponse{Item: &v1.AskResponse_Statement{Statement: said}})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	end.InputTokens, end.OutputTokens, end.TokensEstimated = used.Input, used.Output, used.Estimated
+	end.Research, end.StepCount = steps > 0, int32(steps)
+	end.Partial, end.Message = len(e.Gaps) > 0, strings.TrimSpace(end.GetMessage()+" "+strings.Join(e.Gaps, " "))
+	if whole.End = end; req.GetStore() && s.storeConversation(ctx, req, first.GetAnswerId(), append(r.history, turn)) {
+		s.storeWhole(ctx, req, first.GetAnswerId(), whole, sourcesOf(whole, e, r.history))
+	}
+	return end, nil
+}
+
+// research lets the LLM extend the evidence, and returns the number of steps.
+func (s answers) research(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *TokenUsage, send func(*v1.AskResponse) error) (int, error) {
+	r, err := e.Research(s.Auth.AdmitStep, func(step *v1.ResearchStep) error {
+		if !req.GetResearch() && !req.GetSteps() { // released clients take the first message for the hits
+			return nil
+		}
+		return send(&v1.AskResponse{Item: &v1.AskResponse_Step{Step: step}})
+	})
+	if err != nil {
+		return 0, err
+	}
+	if err = s.cfg.Answers.Research(ctx, req, r, used); kb.Is(err, kb.ReasonCallLimit) {
+		e.Gaps, err = append(e.Gaps, "Research stopped at the rate limit of API calls, so the answer may be incomplete."), nil
+	}
+	return r.Steps, cmp.Or(err, s.Auth.Reauthenticate(ctx))
+}

@@ -1,0 +1,104 @@
+package tools
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/internal/clip"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+const documentsAbout = "Counts documents exactly, and lists them with the newest first. Use it for questions such as how many " +
+	"documents mention something, or which one is the latest. Pass an id to read."
+
+const (
+	listedDocuments = 20
+	// MaxListed is the most documents that a [Selection] lists.
+	MaxListed = 100
+)
+
+// Selection says which documents to count and list.
+type Selection struct {
+	KnowledgeBase string `json:"knowledge_base,omitempty" jsonschema:"knowledge base id; optional if there is only one"`
+	Words         string `json:"words,omitempty" jsonschema:"only documents that contain all of these words"`
+	Filter        string `json:"filter,omitempty" jsonschema:"filter expression, such as name : \"minutes\" AND date >= 2026-01-31"`
+	Limit         int    `json:"limit,omitempty" jsonschema:"maximum number of documents to list (default 20, at most 100)"`
+}
+
+// Selected is the outcome of a [Selection].
+type Selected struct {
+	Selection
+	Count     int
+	Documents []*v1.CountedDocument // the newest first
+}
+
+// Select counts and lists searchable documents.
+func (t *Set) Select(ctx context.Context, in Selection) (Selected, error) {
+	out, limit := Selected{Selection: in}, capped(in.Limit, listedDocuments, MaxListed)
+	bases, err := t.bases(ctx, in.KnowledgeBase)
+	if err != nil {
+		return out, err
+	}
+	for _, base := range slices.Compact(slices.Sorted(slices.Values(bases))) {
+		r, err := t.Searches.ListFacets(ctx, &v1.ListFacetsRequest{KnowledgeBase: base, Fields: []string{"type"}, Words: in.Words, Filter: in.Filter, MaxDocuments: int32(limit)})
+		if err != nil {
+			return out, err
+		}
+		out.Count, out.Documents = out.Count+int(r.GetDocumentCount()), append(out.Documents, r.GetDocuments()...)
+	}
+	slices.SortStableFunc(out.Documents, func(a, b *v1.CountedDocument) int { return dateOf(b).Compare(dateOf(a)) })
+	out.Documents = out.Documents[:min(len(out.Documents), limit)]
+	return out, nil
+}
+
+func dateOf(d *v1.CountedDocument) time.Time {
+	if d.GetDocumentTime() == nil {
+		return time.Time{}
+	}
+	return d.GetDocumentTime().AsTime()
+}
+
+// Result states the count, and lists as many documents as fit into maxBytes.
+func (s Selected) Result(maxBytes int, withIDs bool) *Result {
+	body := "Number of documents"
+	if s.Words != "" {
+		body += fmt.Sprintf(" that contain the words %q", s.Words)
+	}
+	if s.Filter != "" {
+		body += " with " + clip.Runes(s.Filter, titleChars)
+	}
+	body += fmt.Sprintf(": %d.\n", s.Count)
+	var listed []*v1.CountedDocument
+	for _, d := range s.Documents {
+		p := placeOf(d.GetDocument(), d.GetVersion(), 0)
+		line := "- " + clip.Runes(strings.Join(strings.Fields(cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document)), " "), titleChars)
+		if date := dateOf(d); !date.IsZero() {
+			line += ", dated " + date.Format(time.DateOnly)
+		}
+		if withIDs {
+			line += ", id: " + p.String()
+		}
+		if len(body)+len(line) > maxBytes {
+			break
+		}
+		body, listed = body+line+"\n", append(listed, d)
+	}
+	if len(listed) < s.Count {
+		body += "The others are not listed.\n"
+	}
+	out := listing("Document count", body, "")
+	out.Documents = listed
+	return out
+}
+
+func (t *Set) documents(ctx context.Context, in Selection) (*Result, error) {
+	selected, err := t.Select(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	return selected.Result(maxQueryChars, true), nil
+}

@@ -1,0 +1,212 @@
+package figures
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Almost any number follows from some pair in a large table. So operands must be in the statement itself, or in the rows
+// and sentences that share the most words with it. For the latter, the statement must also name the operation.
+const (
+	maxRows     = 4
+	maxOperands = 12 // of one group
+	maxDerived  = 50 // figures of one statement
+)
+
+// operations is a set of arithmetic operations.
+type operations uint8
+
+const (
+	difference operations = 1 << iota
+	sum
+	mean
+	ratio
+	product
+	anyOperation = 1<<iota - 1
+)
+
+var operationWords = map[operations]*regexp.Regexp{
+	difference: regexp.MustCompile(`\b(?:chang|differ|[id][ne]creas|gr[eo]w|r[io]se|f[ae]ll|drop|declin|reduc|more|less|fewer|higher|lower|longer|shorter|up\b|down\b|remain|stieg|sank|mehr|weniger)`),
+	sum:        regexp.MustCompile(`\b(?:total|sum|together|combined|altogether|both|insgesamt|zusammen)`),
+	mean:       regexp.MustCompile(`\b(?:average|mean|durchschnitt|moyenne|promedio)`),
+	ratio:      regexp.MustCompile(`\b(?:ratio|proportion|share|percentage|fraction|margin|times|per|each|anteil)\b|(?:%|percent) of`),
+	product:    regexp.MustCompile(`\b(?:in total|times|insgesamt)\b|×`),
+}
+
+// group is a set of operands that may be combined. Their values have signs.
+type group struct {
+	operands []amount
+	allowed  operations
+}
+
+// underivable returns the open figures of a statement that do not follow by arithmetic.
+func underivable(statement string, open, known []figure, sources []*Source, question string) []figure {
+	if len(open) == 0 || len(open) > maxDerived {
+		return open
+	}
+	var named operations
+	for op, words := range operationWords {
+		if words.MatchString(strings.ToLower(statement)) {
+			named |= op
+		}
+	}
+	rows := closestRows(statement, sources)
+	groups, asked := groupsOf(rows, named), operandsOf(parse(normalize(question)))
+	var premises []amount // numbers of the question that a result depends on
+	open = slices.DeleteFunc(open, func(f figure) bool {
+		if f.amounts == nil || f.isYear() {
+			return false
+		}
+		claimed := f.amounts[0]
+		var implied []float64
+		for _, s := range sources {
+			implied = append(implied, s.impliedScales(claimed, true)...)
+		}
+		yields := func(g group) bool { return g.yields(claimed, implied) }
+		if yields(group{operandsOf(known), anyOperation}) || slices.ContainsFunc(groups, yields) {
+			known = append(known, f)
+			return true
+		}
+		for _, premise := range asked {
+			if premise.value != claimed.value && slices.ContainsFunc(pairsWith(premise, rows), yields) {
+				premises = append(premises, premise)
+				return true
+			}
+		}
+		return false
+	})
+	return slices.DeleteFunc(open, func(f figure) bool {
+		return f.amounts != nil && slices.ContainsFunc(premises, func(p amount) bool { return p.value == f.amounts[0].value })
+	})
+}
+
+func (f figure) isYear() bool { return len(f.text) == len("2000") && f.amounts[0].isYear() }
+
+func operandsOf(figures []figure) (out []amount) {
+	for _, f := range figures {
+		if f.amounts != nil && !f.isYear() && len(out) < maxOperands {
+			a := f.amounts[0]
+			if f.negative {
+				a.value = -a.value
+			}
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func pairsWith(premise amount, rows []row) (out []group) {
+	for _, r := range rows {
+		for _, a := range operandsOf(r.figures) {
+			out = append(out, group{[]amount{a, premise}, product | difference | sum})
+		}
+	}
+	return out
+}
+
+// stemsOf returns the distinct beginnings of the words of a text.
+func stemsOf(text string) map[string]bool {
+	const shortest, stem = 3, 5
+	out := make(map[string]bool)
+	for word := range strings.FieldsFuncSeq(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+		if word = strings.TrimSuffix(word, "s"); len(word) >= shortest && word != "the" && word != "and" && (len(word) > shortest || word[0] > '9') {
+			out[word[:min(len(word), stem)]] = true
+		}
+	}
+	return out
+}
+
+// closestRows returns the rows with operands whose words are most like those of the statement.
+func closestRows(statement string, sources []*Source) (rows []row) {
+	wanted, scores := stemsOf(statement), make(map[string]float64)
+	for _, s := range sources {
+		for _, r := range s.rows {
+			if operandsOf(r.figures) == nil {
+				continue
+			}
+			stems, shared := stemsOf(r.text), 0.0
+			for stem := range stems {
+				if wanted[stem] {
+					shared++
+				}
+			}
+			if shared == 0 && (len(stems) == 0 || stems["total"]) { // a total is named by its table
+				shared = 0.5
+			}
+			rows, scores[r.text] = append(rows, r), shared*shared/float64(len(stems)+1)
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(scores[b.text], scores[a.text]) })
+	return rows[:min(len(rows), maxRows)]
+}
+
+// groupsOf returns each row, and each column across the rows.
+func groupsOf(rows []row, allowed operations) (out []group) {
+	columns := make(map[int][]figure)
+	for _, r := range rows {
+		out = append(out, group{operandsOf(r.figures), allowed})
+		for i, f := range r.figures {
+			columns[r.columns[i]] = append(columns[r.columns[i]], f)
+		}
+	}
+	for _, figures := range columns {
+		out = append(out, group{operandsOf(figures), allowed})
+	}
+	return out
+}
+
+// yields reports whether a claimed amount results from two operands, or is the sum or mean of consecutive ones.
+func (g group) yields(claimed amount, implied []float64) bool {
+	for i, a := range g.operands {
+		is := func(op operations, value float64) bool {
+			result := amount{value: math.Abs(value), scale: a.scale, unit: a.unit}
+			return g.allowed&op != 0 && result.supports(claimed, implied)
+		}
+		isShare := func(op operations, value float64) bool {
+			if claimed.dimension == percent {
+				value *= 100 / claimed.factor
+			} else if op != ratio || claimed.scale != 0 {
+				return false
+			}
+			return g.allowed&op != 0 && !math.IsInf(value, 0) && claimed.equals(math.Abs(value))
+		}
+		if a.dimension == clock {
+			a.unit = units["hours"]
+		}
+		x, total := a.value, a.value
+		for j, b := range g.operands {
+			y, addable := b.in(a)
+			switch {
+			case i == j:
+			case b.dimension == percent && a.dimension != percent:
+				if y /= 100; is(product, x*y) || is(product, x*(1+y)) || is(product, x*(1-y)) {
+					return true
+				}
+			case is(product, x*b.value), isShare(ratio, x/y):
+				return true
+			case addable && (is(difference, x-y) || is(sum, x+y) || is(mean, (x+y)/2) || isShare(difference, (x-y)/y)):
+				return true
+			case addable && j > i:
+				if total += y; is(sum, total) || is(mean, total/float64(j-i+1)) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// in returns the value of a in the scale and unit of other, and whether the two can be added.
+func (a amount) in(other amount) (value float64, addable bool) {
+	if value = a.value; a.scale != 0 && other.scale != 0 {
+		value *= a.scale / other.scale
+	}
+	if a.dimension != "" && a.dimension == other.dimension {
+		return value * a.factor / other.factor, true
+	}
+	return value, a.dimension == "" || other.dimension == "" || a.dimension == clock
+}

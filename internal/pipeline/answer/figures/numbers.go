@@ -1,0 +1,203 @@
+package figures
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// figure is a number or a date as it was written, with each way to read it. One without a reading, such as the version
+// 1.2.3, equals only itself.
+type figure struct {
+	text     string
+	amounts  []amount // the likeliest first
+	dates    []date
+	spelled  bool // written in words
+	negative bool
+}
+
+// amount is one reading of a number, without its sign.
+type amount struct {
+	value float64
+	step  float64 // the value of its last digit
+	scale float64 // such as a million; 0 if none was stated
+	unit
+}
+
+const digits = "0123456789"
+
+var (
+	token = regexp.MustCompile(`\d\d?:\d\d\b|\d{1,3}(?:[ '’]\d{3}\b)+(?:[.,]\d+)?|(?:\B\.)?\d+(?:[.,]\d+)*|[万亿億%$€£¥]|(?i:[ap]\.m\.|per cent\b)|\p{Latin}+`)
+	// notations say how numbers are grouped, and what their decimal separator is.
+	notations = []struct {
+		pattern *regexp.Regexp
+		plain   *strings.Replacer
+	}{
+		{regexp.MustCompile(`^(?:\d*|[1-9]\d{0,2}(?:,\d\d)*(?:[, '’]\d{3})+)(?:\.\d+)?$`), strings.NewReplacer(",", "", " ", "", "'", "", "’", "")},
+		{regexp.MustCompile(`^(?:\d+|[1-9]\d{0,2}(?:[. ]\d{3})+)(?:,\d+)?$`), strings.NewReplacer(".", "", " ", "", ",", ".")},
+	}
+	markup = strings.NewReplacer("*", "", `\`, "", "{,}", ",", "−", "-", "٫", ".", "٬", ",")
+)
+
+// normalize removes emphasis, and unifies spaces and the digits of other scripts.
+func normalize(text string) string {
+	return markup.Replace(norm.NFKC.String(strings.Map(func(r rune) rune {
+		for _, zero := range "٠۰०০๐" {
+			if r >= zero && r <= zero+9 {
+				return '0' + r - zero
+			}
+		}
+		if unicode.Is(unicode.No, r) { // a footnote mark would become a digit
+			return ' '
+		}
+		return r
+	}, text)))
+}
+
+// tokens are the words, numbers and symbols of a text.
+type tokens struct {
+	text  string
+	spans [][]int
+}
+
+func (t tokens) word(i int) string { return strings.ToLower(t.text[t.spans[i][0]:t.spans[i][1]]) }
+
+// next returns the token after i if it follows directly, or else "".
+func (t tokens) next(i int) string {
+	if i < 0 || i+1 >= len(t.spans) || strings.Trim(t.text[t.spans[i][1]:t.spans[i+1][0]], " -()") != "" {
+		return ""
+	}
+	return strings.ReplaceAll(t.word(i+1), "per cent", percent)
+}
+
+// parse returns the figures of a normalized text.
+func parse(text string) []figure {
+	found, text := cutDates(text)
+	t := tokens{text, token.FindAllStringIndex(text, -1)}
+	for i := 0; i < len(t.spans); i++ {
+		first, word := i, t.word(i)
+		var f figure
+		if n, ok := numberWords[word]; ok {
+			if ones := numberWords[t.next(i)]; n >= 20 && ones >= 1 && ones <= 9 {
+				n, i = n+ones, i+1
+			}
+			f = figure{amounts: []amount{{value: n, step: 1}}, spelled: true}
+		} else if f.amounts = readNumber(word); !strings.ContainsAny(word, digits) {
+			continue
+		}
+		before := strings.TrimRight(text[:t.spans[first][0]], "$€£ ")
+		f.negative = strings.HasSuffix(before, "(") || strings.HasSuffix(before, "-")
+		first, i = t.addUnits(&f, first, i)
+		f.text = text[t.spans[first][0]:t.spans[i][1]]
+		found = append(found, f)
+	}
+	return found
+}
+
+func readNumber(word string) (out []amount) {
+	const maxDigits = 15 // that a float64 tells apart
+	if hours, minutes, ok := strings.Cut(word, ":"); ok {
+		h, _ := strconv.Atoi(hours)
+		m, _ := strconv.Atoi(minutes)
+		return []amount{{value: float64(h) + float64(m)/60, unit: unit{clock, 1}}}
+	}
+	if !strings.ContainsAny(word, digits) {
+		return nil
+	}
+	for _, n := range notations {
+		plain := n.plain.Replace(word)
+		if value, err := strconv.ParseFloat(plain, 64); err == nil && len(plain) <= maxDigits && (out == nil || out[0].value != value) && n.pattern.MatchString(word) {
+			_, decimals, _ := strings.Cut(plain, ".")
+			out = append(out, amount{value: value, step: math.Pow10(-len(decimals))})
+		}
+	}
+	return out
+}
+
+// addUnits applies the currency before the tokens of a number, and the scale and unit after them. It returns the extended range.
+func (t tokens) addUnits(f *figure, first, last int) (from, to int) {
+	if f.amounts == nil {
+		return first, last
+	}
+	u, scale, value := f.amounts[0].unit, 0.0, f.amounts[0].value
+	if half := strings.ReplaceAll(t.next(last), ".", ""); (half == "am" || half == "pm") && value < 13 {
+		if value = math.Mod(value, 12); half == "pm" {
+			value += 12
+		}
+		f.amounts = append([]amount{{value: value, unit: unit{clock, 1}}}, f.amounts...)
+		return first, last + 1
+	}
+	if t.next(first-1) != "" {
+		switch before := t.word(first - 1); before {
+		case "$", "€", "£", "¥", "usd", "eur", "gbp", "chf":
+			u, first = units[before], first-1
+		case "fy":
+			f.amounts = append(f.amounts, amount{value: 2000 + value, step: 1})
+		}
+	}
+	metres := t.next(last) == "m" && u == unit{}
+	if s, ok := scales[t.next(last)]; ok {
+		scale, last = s, last+1
+	}
+	after, ok := units[t.next(last)]
+	if startsNext := strings.ContainsAny(t.next(last), "$€£¥") && strings.ContainsAny(t.next(last+1), digits); ok && !startsNext && u == (unit{}) {
+		u, last = after, last+1
+	}
+	for i, a := range f.amounts {
+		if f.amounts[i].scale, f.amounts[i].unit = scale, u; metres {
+			f.amounts = append(f.amounts, amount{value: a.value, step: a.step, unit: units["m"]})
+		}
+	}
+	return first, last
+}
+
+func (a amount) isYear() bool {
+	return a.step == 1 && a.value >= 1900 && a.value <= 2100 && a.scale == 0 && a.unit == unit{}
+}
+
+// rounded widens the step of a number that is declared approximate to its last digit that is not 0.
+func (a amount) rounded() amount {
+	for !a.isYear() && a.step >= 1 && a.value > 0 && math.Mod(a.value, 10*a.step) == 0 {
+		a.step *= 10
+	}
+	return a
+}
+
+// supports reports whether claimed is a, possibly rounded or in another unit. implied has the scales that a may have
+// without stating one, as in a table "in thousands".
+func (a amount) supports(claimed amount, implied []float64) bool {
+	value := a.value
+	if a.dimension != "" && claimed.dimension != "" {
+		if a.dimension != claimed.dimension {
+			return false
+		}
+		value *= a.factor / claimed.factor
+	}
+	if a.isYear() || claimed.isYear() {
+		claimed.step = 0
+	}
+	switch {
+	case a.scale != 0: // a range such as "3 to 4 million" states its scale once
+		return claimed.equals(value*a.scale/cmp.Or(claimed.scale, 1)) || claimed.scale == 0 && claimed.dimension != percent && claimed.value == value
+	case claimed.equals(value / cmp.Or(claimed.scale, 1)):
+		return true
+	case claimed.dimension == percent:
+		return a.dimension == "" && value < 1 && a.step*100 >= claimed.step && claimed.equals(100*value)
+	}
+	for _, scale := range implied {
+		if a.dimension != percent && claimed.equals(value*scale/cmp.Or(claimed.scale, 1)) {
+			return true
+		}
+	}
+	return false
+}
+
+// equals reports whether a value rounds to a. Rounding may change it by a tenth at most.
+func (a amount) equals(value float64) bool {
+	return math.Abs(value-a.value) <= min(a.step/2, value/10)+1e-9+value*1e-15
+}

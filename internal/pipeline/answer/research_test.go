@@ -1,0 +1,88 @@
+package answer
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+)
+
+// recordingBox returns one new passage for each call.
+type recordingBox struct{ calls []string }
+
+func (*recordingBox) Tools() []Tool { return []Tool{{Name: "query"}} }
+
+func (*recordingBox) Passage(i int) Passage { return Passage{Text: fmt.Sprint("fact ", i)} }
+
+func (b *recordingBox) Call(_ context.Context, name string, arguments []byte, _ int) ([]int, string, error) {
+	b.calls = append(b.calls, name+string(arguments))
+	return []int{len(b.calls) - 1}, "", nil
+}
+
+func TestToolCallsAreReadAsServersSendThem_L6(t *testing.T) {
+	const a, b = `"function":{"name":"query","arguments":"{\"a\":1}"}`, `"function":{"name":"query","arguments":"{\"b\":2}"}`
+	const signature = `"extra_content":{"google":{"thought_signature":"s"}}`
+	for form, deltas := range map[string][]string{
+		"interleaved fragments": {`{"index":0,"id":"x","function":{"name":"query","arguments":"{\"a\""}}`, `{"index":1,"id":"y",` + b + `}`, `{"index":0,"function":{"arguments":":1}"}}`},
+		"one index for all":     {`{"index":0,"id":"x",` + a + `}`, `{"index":0,"id":"y",` + b + `}`},
+		"no index and no id":    {`{"id":"",` + a + `}`, `{` + signature + `}`, `{"id":"",` + b + `}`},
+		"counted from 1":        {`{"index":1,"id":"x","function":{"name":"query","arguments":"{}"}}`, `{"index":1,"function":{"arguments":"{\"a\":1}"}}`, `{"index":2,"id":"x",` + b + `}`},
+		"objects":               {`{"function":{"name":"query","arguments":{"a":1}}},{"function":{"name":"query","arguments":{"b":2}}}`},
+	} {
+		s, box := answertest.Start(t, ""), &recordingBox{}
+		s.SetHandler(func(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+			if len(q.Messages) > 2 {
+				answertest.Whole(w, "DONE [1][9]")
+				return
+			}
+			answertest.Begin(w)
+			for _, d := range deltas {
+				answertest.Event(w, `{"choices":[{"delta":{"content":null,"tool_calls":[`+d+`]}}]}`)
+			}
+			answertest.End(w)
+		})
+		found, err := writer(t, s).Research(t.Context(), Question{Text: "Why?"}, box)
+		if err != nil || found.Limit != "" || !slices.Equal(found.Passages, []int{0, 1}) || !slices.Equal(box.calls, []string{`query{"a":1}`, `query{"b":2}`}) {
+			t.Fatalf("%s: %+v after %q: %v", form, found, box.calls, err)
+		}
+		m := s.Requests()[1].Messages
+		if calls := m[2].ToolCalls; calls[0].ID == calls[1].ID || m[3].ToolCallID != calls[0].ID || m[4].ToolCallID != calls[1].ID ||
+			strings.Contains(fmt.Sprint(deltas), signature) != (calls[0].Extra != nil) {
+			t.Errorf("%s: sent back %+v", form, m[2:])
+		}
+	}
+}
+
+func TestAModelWithoutToolCallsWritesQueries_L6(t *testing.T) {
+	for _, status := range []int{http.StatusBadRequest, http.StatusInternalServerError, http.StatusOK} {
+		s, box := answertest.Start(t, ""), &recordingBox{}
+		s.SetHandler(func(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+			if q.Tools != nil && status != http.StatusOK {
+				http.Error(w, `{"error":{"message":"no tools"}}`, status)
+				return
+			}
+			answertest.Whole(w, `Passage [1] lacks this: ["the owner"]`)
+		})
+		found, err := writer(t, s).Research(t.Context(), Question{Text: "Why?"}, box)
+		if err != nil || found.Limit != "" || !slices.Equal(box.calls, []string{`query{"query":"the owner"}`}) {
+			t.Errorf("status %d: %+v after %q: %v", status, found, box.calls, err)
+		}
+	}
+}
+
+func TestResearchEndsAtItsTimeLimit_L6(t *testing.T) {
+	s := answertest.Start(t, "")
+	s.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
+		answertest.Begin(w)
+		<-r.Context().Done()
+	})
+	w := writer(t, s, func(c *Config) { c.ResearchTimeout = 20 * time.Millisecond })
+	if found, err := w.Research(t.Context(), Question{Passages: make([]Passage, 1)}, &recordingBox{}); err != nil || found.Limit != LimitTime || len(found.Passages) != 1 {
+		t.Errorf("%+v, %v", found, err)
+	}
+}

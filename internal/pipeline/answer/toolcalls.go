@@ -1,0 +1,99 @@
+package answer
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+)
+
+// Tool describes a tool to the model.
+type Tool struct {
+	Name        string `json:"name"`
+	Description string `json:"description"`
+	Parameters  any    `json:"parameters"` // a JSON schema
+}
+
+type toolDefinition struct {
+	Type     string `json:"type"`
+	Function Tool   `json:"function"`
+}
+
+// toolCall is a complete call, as it is sent back to the model.
+type toolCall struct {
+	ID       string `json:"id"`
+	Type     string `json:"type"`
+	Function struct {
+		Name      string `json:"name"`
+		Arguments string `json:"arguments"`
+	} `json:"function"`
+	// Extra has Gemini's thought signature, without which it rejects the next request.
+	Extra json.RawMessage `json:"extra_content,omitempty"`
+
+	index int
+}
+
+// toolCallDelta is a call, or a streamed fragment of one.
+type toolCallDelta struct {
+	Index    *int   `json:"index"`
+	ID       string `json:"id"`
+	Function struct {
+		Name      string          `json:"name"`
+		Arguments json.RawMessage `json:"arguments"` // a string, or on some servers an object
+	} `json:"function"`
+	Extra json.RawMessage `json:"extra_content"`
+}
+
+// Limits of the tool calls of one response.
+const (
+	maxCallsRead  = 64
+	maxCallsBytes = 256 << 10
+)
+
+// toolCalls assembles the calls of one response. Only OpenAI's numbering can be relied on: other servers omit the index
+// or the id, give all calls the same, or do not count from 0. The finish reason is ignored, because Gemini says "stop".
+type toolCalls struct {
+	list  []toolCall
+	bytes int
+}
+
+// add reports whether the response is still within the limits.
+func (t *toolCalls) add(deltas []toolCallDelta) bool {
+	for _, d := range deltas {
+		var arguments string
+		if json.Unmarshal(d.Function.Arguments, &arguments) != nil {
+			arguments = string(d.Function.Arguments)
+		}
+		if t.bytes += len(arguments) + len(d.Extra) + len(d.ID) + len(d.Function.Name); t.bytes > maxCallsBytes || len(t.list) > maxCallsRead {
+			return false
+		}
+		c := t.callOf(d, arguments)
+		if c.Function.Arguments == "{}" && arguments != "" { // a placeholder in the first fragment
+			c.Function.Arguments = ""
+		}
+		c.ID, c.Function.Name = cmp.Or(c.ID, d.ID), cmp.Or(c.Function.Name, d.Function.Name)
+		if c.Function.Arguments += arguments; isObject(string(d.Extra)) {
+			c.Extra = d.Extra
+		}
+	}
+	return true
+}
+
+// callOf returns the call that a fragment continues or begins.
+func (t *toolCalls) callOf(d toolCallDelta, arguments string) *toolCall {
+	for i, c := range slices.Backward(t.list) {
+		if d.Index != nil && *d.Index != c.index {
+			continue
+		}
+		if d.Function.Name == "" || (d.ID == "" || d.ID == c.ID) && (arguments == "" || !isObject(c.Function.Arguments)) {
+			return &t.list[i]
+		}
+		break
+	}
+	t.list = append(t.list, toolCall{Type: "function", index: *cmp.Or(d.Index, new(0))})
+	return &t.list[len(t.list)-1]
+}
+
+func isObject(text string) bool {
+	return strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text))
+}
