@@ -2,7 +2,7 @@
 # Runs the benchmarks, each compared with its peer or its goal in the same run. Go benchmarks
 # print the format that benchstat reads; cmd/internal/bench prints rows of a Markdown table.
 # BENCH_LARGE=1 runs the sizes of the goals, which takes more than an hour.
-# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup bucket store.
+# BENCH_ONLY="p3 p5" runs some of: p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p15 d5 browse footprint backup bucket store.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,7 +25,7 @@ failed=0
 part() {
 	local name=$1
 	shift
-	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 d5 browse footprint backup bucket store} " in *" $name "*) ;; *) return 0 ;; esac
+	case " ${BENCH_ONLY:-p1 p2 p3 p4 p5 p6 p7 p8 p9 p11 p12 p13 p15 d5 browse footprint backup bucket store} " in *" $name "*) ;; *) return 0 ;; esac
 	echo "== $name" >&2
 	"$@" || { echo "bench: $name failed" >&2; failed=1; }
 }
@@ -36,18 +36,30 @@ gobench() {
 	go test -C "$2" -run '^$' -bench "$3" -benchtime "$4" -timeout 2h
 }
 
+# lancedb_python prints a Python that has LanceDB, or nothing.
+lancedb_python() {
+	local python="$work/lancedb/bin/python"
+	if ! { python3 -m venv "$work/lancedb" && "$python" -m pip install -q --no-compile -r tools/peers/requirements.txt; } >&2; then
+		echo "bench: LanceDB cannot be installed, and is left out" >&2
+		python=
+	fi
+	echo "$python"
+}
+
+documents() {
+	local n=50000
+	[ -z "${BENCH_LARGE:-}" ] || n=1000000
+	"$bench" documents -granary "$granary" -documents "$n" -python "$(lancedb_python)" &&
+		"$bench" documents -granary "$granary" -documents "$n" -store postgres
+}
+
 # lancedb needs Python with pip, and a folder of Markdown documentation in GRANARY_BENCH_DOCS.
 lancedb() {
 	if [ -z "${GRANARY_BENCH_DOCS:-}" ]; then
 		echo "bench: LanceDB is left out; set GRANARY_BENCH_DOCS to a folder of Markdown files" >&2
 		return 0
 	fi
-	local python="$work/lancedb/bin/python"
-	if ! { python3 -m venv "$work/lancedb" && "$python" -m pip install -q --no-compile -r tools/peers/requirements.txt; } >&2; then
-		echo "bench: LanceDB cannot be installed, and is left out" >&2
-		python=
-	fi
-	"$bench" lancedb -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -python "$python"
+	"$bench" lancedb -granary "$granary" -docs "$GRANARY_BENCH_DOCS" -python "$(lancedb_python)"
 }
 
 # bucket needs an rclone that can serve S3. make test installs one.
@@ -102,6 +114,7 @@ part p12 gobench "downloaded models, one thread" ./internal/pipeline/transformer
 part p12 onnx
 part p13 gobench "100,000 documents of one chunk, 384 dimensions, a caller with 1,000 groups; ratio = restricted / open CPU time" ./internal/search '^BenchmarkP13_' 10x
 part p13 "$bench" permissions -granary "$granary"
+part p15 documents
 part browse gobench "100,000 documents with 4 headings and 4 metadata keys each; without the gateway" ./internal/search '^BenchmarkL5_Browse$' 500x
 part footprint "$bench" footprint -granary "$granary" -docs "${GRANARY_BENCH_DOCS:-}"
 part footprint "$bench" audit -granary "$granary"

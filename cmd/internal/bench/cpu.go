@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -106,4 +108,48 @@ func nanos(ns float64) string {
 		return d.Round(time.Microsecond).String()
 	}
 	return d.Round(10 * time.Nanosecond).String()
+}
+
+// workCost is CPU time, and bytes passed to write calls.
+type workCost struct {
+	cpu     time.Duration
+	written int64
+}
+
+func (c workCost) since(before workCost) workCost {
+	return workCost{c.cpu - before.cpu, c.written - before.written}
+}
+
+func (c workCost) String() string {
+	return fmt.Sprintf("%.2f CPU s, %s written", c.cpu.Seconds(), megabytes(c.written))
+}
+
+// costOfChildren sums up the running descendants of this process, such as a server, its parsers and PostgreSQL.
+func costOfChildren() (c workCost) {
+	for parents := []string{"self"}; len(parents) > 0; parents = parents[1:] {
+		lists, _ := filepath.Glob("/proc/" + parents[0] + "/task/*/children")
+		for _, list := range lists {
+			pids, _ := os.ReadFile(list)
+			for pid := range strings.FieldsSeq(string(pids)) {
+				parents = append(parents, pid)
+				c.add(pid)
+			}
+		}
+	}
+	return c
+}
+
+// add adds a process with its children that have ended.
+func (c *workCost) add(pid string) {
+	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+	if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > 14 {
+		for _, field := range fields[11:15] { // utime, stime, cutime, cstime
+			n, _ := strconv.ParseInt(field, 10, 64)
+			c.cpu += time.Duration(n) * tick
+		}
+	}
+	counters, _ := os.ReadFile("/proc/" + pid + "/io")
+	var read, written int64
+	_, _ = fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d", &read, &written) // 0 if it has just ended
+	c.written += written
 }

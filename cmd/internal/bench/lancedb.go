@@ -175,7 +175,18 @@ type lancePeer struct {
 	out *bufio.Reader
 }
 
-func (p *lancePeer) start(ctx context.Context, python, dir string, given *givenVectors, texts []string) (err error) {
+func (p *lancePeer) start(ctx context.Context, python, dir string, given *givenVectors, texts []string) error {
+	if err := p.launch(ctx, python, dir); err != nil {
+		return err
+	}
+	_, err := p.ask(given, "add", texts)
+	if _, indexErr := p.ask(given, "index", nil); err != nil || indexErr != nil {
+		return errors.Join(err, indexErr, p.stop())
+	}
+	return nil
+}
+
+func (p *lancePeer) launch(ctx context.Context, python, dir string) (err error) {
 	p.cmd = exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", dir)
 	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, childAttributes()
 	p.cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
@@ -186,23 +197,17 @@ func (p *lancePeer) start(ctx context.Context, python, dir string, given *givenV
 	if err != nil {
 		return err
 	}
-	if err := p.cmd.Start(); err != nil {
-		return err
-	}
 	p.out = bufio.NewReader(out)
-	if _, err := p.ask(given, "index", texts); err != nil {
-		return errors.Join(err, p.stop())
-	}
-	return nil
+	return p.cmd.Start()
 }
 
 // ask sends texts with their vectors, and returns the CPU time of the action.
-func (p *lancePeer) ask(given *givenVectors, action string, texts []string) (cpu time.Duration, err error) {
+func (p *lancePeer) ask(given *givenVectors, action string, texts []string, metadata ...map[string]string) (cpu time.Duration, err error) {
 	vectors := make([][dims]int32, len(texts))
 	for i, text := range texts {
 		vectors[i] = given.of(text)
 	}
-	if err := json.NewEncoder(p.in).Encode(map[string]any{"action": action, "texts": texts, "vectors": vectors}); err != nil {
+	if err := json.NewEncoder(p.in).Encode(map[string]any{"action": action, "texts": texts, "vectors": vectors, "metadata": metadata}); err != nil {
 		return 0, err
 	}
 	if _, err := fmt.Fscanln(p.out, &cpu); err != nil {

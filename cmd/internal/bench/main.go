@@ -10,6 +10,7 @@
 //	engine     P9  ingest, memory, disk and searches of one knowledge base, through the API
 //	lancedb    P11 CPU time of hybrid search over real documentation, compared with LanceDB
 //	permissions P13 CPU time and recall of searches under document permissions, through the API
+//	documents  P15 to P17: import, start, search and erasure with many small documents, compared with LanceDB
 //	cluster    D5  latency of a mixed load on three nodes with many tenants
 //	bucket     O3  source files in a bucket: kills under load, and what stays in PostgreSQL and in memory
 //	backup     O1  time of backups and restores, compared with pg_dump and psql
@@ -57,10 +58,10 @@ func run(ctx context.Context, args []string) error {
 	modes := map[string]func(context.Context, []string) error{
 		"ingest": measureIngest, "idle": idle, "placement": placement, "scale": scale,
 		"failover": failover, "quota": quota, "engine": engine, "backup": measureBackup, "lancedb": lancedb, "permissions": permissions,
-		"footprint": footprint, "audit": measureAudit, "bucket": measureBucket, "cluster": measureCluster,
+		"footprint": footprint, "audit": measureAudit, "bucket": measureBucket, "cluster": measureCluster, "documents": measureDocuments,
 	}
 	if len(args) == 0 || modes[args[0]] == nil {
-		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|permissions|cluster|backup|bucket|footprint|audit [flags]")
+		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|documents|permissions|cluster|backup|bucket|footprint|audit [flags]")
 	}
 	return modes[args[0]](ctx, args[1:])
 }

@@ -1,0 +1,252 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// documentsBench measures one knowledge base of many one-chunk documents (P15 to P17).
+type documentsBench struct {
+	documents, singles int
+	python, store      string
+
+	corpus *corpus
+	given  *givenVectors
+	server *engineServer
+	asked  int // questions so far; none is repeated, because results are cached
+}
+
+func measureDocuments(ctx context.Context, args []string) (err error) {
+	b := &documentsBench{corpus: newCorpus(1, 5, false), given: newGivenVectors()}
+	flags := flag.NewFlagSet("documents", flag.ContinueOnError)
+	granary := flags.String("granary", "bin/granary", "the program")
+	flags.IntVar(&b.documents, "documents", 50_000, "records to import; a multiple of 10,000")
+	flags.IntVar(&b.singles, "singles", 5000, "documents to add with one call each")
+	flags.StringVar(&b.python, "python", "", "a Python with tools/peers/requirements.txt; without it, only Granary is measured")
+	flags.StringVar(&b.store, "store", "embedded", "embedded or postgres")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if b.documents%(10*importBatch) != 0 {
+		return errors.New("-documents must be a multiple of 10,000")
+	}
+	if b.store == "postgres" {
+		return onPostgres(ctx, *granary, "", func(s *engineServer, _ *pgx.Conn) error { return b.run(ctx, s) })
+	}
+	dir, err := os.MkdirTemp("", "granary-documents-*")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	service := httptest.NewServer(b.given)
+	defer service.Close()
+	return b.run(ctx, &engineServer{granary: *granary, dir: filepath.Join(dir, "granary"),
+		settings: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n", service.URL, dims)})
+}
+
+func (b *documentsBench) run(ctx context.Context, s *engineServer) error {
+	b.server = s
+	defer s.stop()
+	create := func(ctx context.Context) error {
+		return s.call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"}, &granaryv1.CreateKnowledgeBaseResponse{})
+	}
+	steps := []func(context.Context) error{s.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.runPeer}
+	if b.documents == 0 {
+		steps = append(steps[:2], b.addSingles)
+	}
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *documentsBench) row(workload, format string, args ...any) {
+	row(workload, fmt.Sprintf(format, args...), "–", "–", fmt.Sprintf("%d documents, %s store; %s", b.documents, b.store, machine()))
+}
+
+// settled returns what work costs, with everything that the server does by itself afterwards.
+func (b *documentsBench) settled(ctx context.Context, work func() error) (workCost, error) {
+	before := costOfChildren()
+	err := errors.Join(work(), b.server.calm(ctx))
+	return costOfChildren().since(before), err
+}
+
+const importBatch = 1000
+
+// recordMetadata has a key that 3 % of the records share, one for 50 %, a rare one and a number.
+func recordMetadata(n int) map[string]string {
+	r := rand.New(rand.NewPCG(uint64(n), 6))
+	return map[string]string{"team": fmt.Sprint("t", r.IntN(33)), "status": []string{"open", "closed"}[r.IntN(2)],
+		"customer": fmt.Sprint("c", r.IntN(5000)), "price": fmt.Sprint(r.IntN(100_000))}
+}
+
+func (b *documentsBench) load(ctx context.Context) error {
+	const ahead = 3 * importBatch
+	tenths := []workCost{costOfChildren()}
+	total, err := b.settled(ctx, func() error {
+		for from := 0; from < b.documents; from += importBatch {
+			r := &granaryv1.BatchUpsertDocumentsRequest{Parent: "kb"}
+			for n := from; n < from+importBatch; n++ {
+				r.Records = append(r.Records, &granaryv1.Record{DocumentId: fmt.Sprint("d", n), Text: b.corpus.passage(n), Metadata: recordMetadata(n)})
+			}
+			if err := b.server.call(ctx, "DocumentService/BatchUpsertDocuments", r, new(granaryv1.BatchUpsertDocumentsResponse)); err != nil {
+				return err
+			}
+			ready, endsTenth := from+importBatch, (from+importBatch)%(b.documents/10) == 0
+			if !endsTenth {
+				ready -= ahead
+			}
+			if err := b.server.awaitReady(ctx, ready); err != nil {
+				return err
+			}
+			if endsTenth {
+				tenths = append(tenths, costOfChildren())
+				note("%d documents: %s", ready, tenths[len(tenths)-1].since(tenths[0]))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	size, err := b.server.onDisk()
+	b.row("P15: import", "%.0f documents per CPU second; the last tenth at %.2f of the first; %s; data directory %s",
+		float64(b.documents)/total.cpu.Seconds(), float64(tenths[1].since(tenths[0]).cpu)/float64(tenths[10].since(tenths[9]).cpu), total, megabytes(size))
+	return err
+}
+
+func (b *documentsBench) addSingles(ctx context.Context) error {
+	const connections = 16
+	k, err := b.server.state(ctx)
+	if err != nil || b.singles == 0 {
+		return err
+	}
+	total, err := b.settled(ctx, func() error {
+		err := inParallel(connections, b.singles, func(i int) error {
+			n := b.documents + i
+			return b.server.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
+				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("d", n), MediaType: "text/plain", Metadata: recordMetadata(n)},
+				Source: &granaryv1.CreateDocumentRequest_Text{Text: b.corpus.passage(n)}}, new(granaryv1.CreateDocumentResponse))
+		})
+		if err != nil {
+			return err
+		}
+		return b.server.awaitReady(ctx, int(k.GetDocumentCounts()["READY"])+b.singles)
+	})
+	b.row("P15: single calls on 16 connections", "%.0f documents per CPU second; %s", float64(b.singles)/total.cpu.Seconds(), total)
+	return err
+}
+
+func (b *documentsBench) ask(ctx context.Context, filter string) error {
+	b.asked++
+	_, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: b.corpus.question(b.asked, b.documents), Filter: filter})
+	return err
+}
+
+// restart stops the server, unless it was killed, and measures its next start.
+func (b *documentsBench) restart(ctx context.Context) error {
+	s := b.server
+	s.stop()
+	if err := s.start(ctx); err != nil {
+		return err
+	}
+	err := b.ask(ctx, "")
+	first, _ := s.cpu()
+	err = errors.Join(err, s.calm(ctx))
+	all, _ := s.cpu()
+	memory, _ := s.resident()
+	b.row("P16: start", "first hit after %.1f CPU s, idle after %.1f; %s resident; peak so far %s", first.Seconds(), all.Seconds(), memory, megabytes(s.peak))
+	return err
+}
+
+const searchRounds = 200
+
+func (b *documentsBench) search(ctx context.Context) error {
+	measure := func(name string, rounds int, call func() error) error {
+		warmUp := call()
+		load, err := underLoad(1, rounds, b.server.cpu, call)
+		b.row("P16: "+name, "%s CPU", ms(load.cpu))
+		return errors.Join(warmUp, err)
+	}
+	const rare, common = `metadata.team = "t7"`, `metadata.status = "open"`
+	list := func(order string) error {
+		return b.server.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20}, new(granaryv1.ListDocumentsResponse))
+	}
+	recall, err := newTruth(b.given, b.corpus, b.documents, func(int) bool { return true }).recall(func(q string) (texts []string, err error) {
+		r, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: q, Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}})
+		for _, h := range r.GetHits() {
+			texts = append(texts, h.GetText())
+		}
+		return texts, err
+	})
+	b.row("P16: semantic search", "recall@10 %.3f", recall)
+	return errors.Join(err,
+		measure("hybrid search", searchRounds, func() error { return b.ask(ctx, "") }),
+		measure("hybrid search, filter of 3 %", searchRounds, func() error { return b.ask(ctx, rare) }),
+		measure("hybrid search, filter of 50 %", searchRounds, func() error { return b.ask(ctx, common) }),
+		measure("filtered page", 10, func() error { return list("") }),
+		measure("filtered and sorted page", 10, func() error { return list("metadata.price") }))
+}
+
+func (b *documentsBench) erase(ctx context.Context) error {
+	remove := func(n int) error {
+		return b.server.call(ctx, "DocumentService/DeleteDocument", &granaryv1.DeleteDocumentRequest{Name: fmt.Sprint("knowledgeBases/kb/documents/d", n)}, new(emptypb.Empty))
+	}
+	for i, name := range []string{"the first erasure after a start", "a later erasure"} {
+		total, err := b.settled(ctx, func() error { return errors.Join(remove(b.documents/(i+2)), pause(ctx, 3*time.Second)) })
+		if b.row("P17: "+name, "%s", total); err != nil {
+			return err
+		}
+	}
+	note("The next start follows a deletion and kill -9.")
+	if err := errors.Join(remove(b.documents/4), pause(ctx, time.Second), b.server.cmd.Process.Kill()); err != nil {
+		return err
+	}
+	return b.restart(ctx)
+}
+
+// runPeer gives LanceDB the same records, with the vectors in JSON as the embedding service sends them.
+func (b *documentsBench) runPeer(ctx context.Context) (err error) {
+	if b.server.stop(); b.python == "" {
+		return nil
+	}
+	peer := new(lancePeer)
+	if err := peer.launch(ctx, b.python, b.server.dir+"-lancedb"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, peer.stop()) }()
+	var load time.Duration
+	for from, step := 0, 10*importBatch; from < b.documents; from += step {
+		texts, metadata := make([]string, step), make([]map[string]string, step)
+		for i := range texts {
+			texts[i], metadata[i] = b.corpus.passage(from+i), recordMetadata(from+i)
+		}
+		cpu, err := peer.ask(b.given, "add", texts, metadata...)
+		if load += cpu; err != nil {
+			return err
+		}
+	}
+	questions := make([]string, 2*searchRounds)
+	for i := range questions {
+		questions[i] = b.corpus.question(i, b.documents)
+	}
+	indexing, err := peer.ask(b.given, "index", nil)
+	_, warmErr := peer.ask(b.given, "search", questions[searchRounds:])
+	searching, searchErr := peer.ask(b.given, "search", questions[:searchRounds])
+	b.row("P15, P16: LanceDB", "%.0f documents per CPU second; hybrid search %s CPU", float64(b.documents)/(load+indexing).Seconds(), ms(searching/searchRounds))
+	return errors.Join(err, warmErr, searchErr)
+}
