@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/settings"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // queueNotes adds documents while the parser stalls, so that they form a queue. start lets them run.
@@ -153,5 +154,24 @@ func TestOnlyTheWritesOfABacklogAreUnhurried(t *testing.T) {
 		if c.ready(fmt.Sprint("note", docs-1)); unhurried.Load() == 0 {
 			t.Error("no write of a backlog is unhurried")
 		}
+	})
+}
+
+func TestASingleUploadOvertakesABulkLoad_N5_K5(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 1, slots: 8}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 40)()
+		c.wantNotes(0, 40)
+		time.Sleep(time.Minute)
+		resume := w.faults.stall("Parse")
+		c.mustAdd("first", "holds the only permit")
+		time.Sleep(time.Second)
+		c.mustChangeMany(&batchChange{Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS, Filter: &granaryv1.DocumentFilter{NameContains: "note"}}, 40, 0)
+		c.mustAdd("single", page("swordfish", 50))
+		bulk := w.faults.hold("AddAttempts", nil)
+		defer bulk.release()
+		resume()
+		c.foundWithin(time.Second, "swordfish", "single@1")
 	})
 }

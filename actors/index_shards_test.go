@@ -123,3 +123,20 @@ func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 		})
 	}
 }
+
+func TestErasingACancelledDocumentClearsTheStoredIndex_I3(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{largeIndex: 1}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		defer w.faults.stall("Passages")()
+		c.mustAdd("doc", "walrus")
+		if time.Sleep(time.Minute); w.shardsWith("walrus") != 1 {
+			t.Fatal("the index was not saved")
+		}
+		c.do(c.cancel("doc"))
+		c.do(c.remove("doc"))
+		if time.Sleep(time.Second); w.count("notes", "document.deleted") != 1 || w.shardsWith("walrus") > 0 {
+			t.Error("the document is not erased")
+		}
+	})
+}

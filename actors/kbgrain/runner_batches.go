@@ -52,10 +52,10 @@ func (run *batchRun) drop() {
 }
 
 // accepts reports whether a document may join a batch. One that was running during a crash may not, so that the next
-// crash is attributed to few documents.
+// crash is attributed to few documents. Nor may an archive, whose outcome changes its members.
 func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
 	return d.PendingStage() == n && d.Source.Blob != "" && !d.Refetch && isSmall(d) && d.Chunking == nil && d.Trace == nil &&
-		!d.Running && d.Crashes == 0 && d.Error == nil && !b.rejected[d.ID] && b.runner.children[d.ID] == nil
+		!d.Running && d.Crashes == 0 && d.Error == nil && !b.rejected[d.ID] && b.runner.children[d.ID] == nil && !b.runner.kb.Documents.HasMembers(d.ID)
 }
 
 // isDue reports whether the first document of a queue should start a batch.
@@ -196,8 +196,7 @@ func (b *batcher) appendOutcome(events []kb.Event, d *kb.Document, job *ingest.J
 	}
 	if o.Stage == ingest.BatchIndexed {
 		r.index.AddSegment(d.Attempt, model, s)
-		return append(append(events, r.kb.Documents.DropMembers(d.ID, nil)...),
-			&kb.DocumentIndexed{ID: d.ID, Version: d.Version, Attempt: d.Attempt, Chunks: o.Chunks, Model: model, Vectors: job.Vectors, Content: o.Content})
+		return append(events, &kb.DocumentIndexed{ID: d.ID, Version: d.Version, Attempt: d.Attempt, Chunks: o.Chunks, Model: model, Vectors: job.Vectors, Content: o.Content})
 	}
 	if o.Stage == ingest.BatchChunked && d.StageAfterChunking() == kb.PendingVectors {
 		r.index.AddSegment(d.Attempt, "", s)
