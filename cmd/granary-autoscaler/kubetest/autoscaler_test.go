@@ -131,7 +131,7 @@ func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 	g.want(6, 4)
 	server := httptest.NewServer(g)
 	defer server.Close()
-	start := starter(t, c, server.URL, user)
+	start := starter(t, c, user, "--server", server.URL, "--api", "deployment/granary-gateway", "--processing", "statefulset/granary-host")
 	first := start()
 	scaled := func(gateways, hosts int) func(context.Context) bool {
 		return func(ctx context.Context) bool {
@@ -155,7 +155,7 @@ func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 }
 
 // starter builds the program, and runs it when it is called.
-func starter(t *testing.T, c *kube.Cluster, server, user string) func() *exec.Cmd {
+func starter(t *testing.T, c *kube.Cluster, user string, args ...string) func() *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()
 	program, token, conf := filepath.Join(dir, "granary-autoscaler"), filepath.Join(dir, "token"), filepath.Join(dir, "kubeconfig")
@@ -177,8 +177,8 @@ func starter(t *testing.T, c *kube.Cluster, server, user string) func() *exec.Cm
 		}
 	}
 	return func() *exec.Cmd {
-		cmd := exec.Command(program, "--server", server, "--token-file", token, "--kubeconfig", conf, "--namespace", namespace, "--dry-run=false",
-			"--listen", "127.0.0.1:0", "--api", "deployment/granary-gateway", "--processing", "statefulset/granary-host")
+		cmd := exec.Command(program, append(args, "--token-file", token, "--kubeconfig", conf, "--namespace", namespace, "--dry-run=false",
+			"--listen", "127.0.0.1:0")...)
 		cmd.Stderr = t.Output()
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -85,8 +85,9 @@ autoscaler:
   server: ""  # API URL; default: the Service. With tls.secretName it uses HTTPS, and the certificate must have its name
   # Secret with the CA of the API's certificate under the key "ca.crt"; default: the system trust store.
   caSecret: ""
-  gateways: 3-50
-  hosts: 3-100
+  # Each node opens up to 20 database connections, so raise max_connections with these ranges.
+  gateways: 3-20
+  hosts: 3-35
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 128Mi}

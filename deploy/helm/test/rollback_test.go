@@ -51,8 +51,13 @@ func TestARollbackRestoresTheImageAndKeepsTheCounts_H3(t *testing.T) {
 	cluster := kube.Start(t)
 	t.Run("HPA", func(t *testing.T) {
 		r := release{t, cluster, "hpa"}
-		r.upgrade("--set", "image.tag=old,gateway.autoscaling.minReplicas=1")
-		r.scaleUpgradeAndRollBack(gateways)
+		for i, tag := range []string{"old", "new"} {
+			count := fmt.Sprint(4 * (i + 1))
+			r.upgrade("--set", "image.tag="+tag+",gateway.autoscaling.minReplicas="+count)
+			r.run("kubectl", "wait", gateways, "--timeout=2m", "--for=jsonpath={.spec.replicas}="+count) // the real controller scales
+		}
+		r.run("helm", "rollback", "granary")
+		r.want(gateways, 8, "old")
 	})
 	t.Run("ClientSideApply", func(t *testing.T) {
 		r, flags := release{t, cluster, "client-side"}, []string{"--set", "image.tag=old,autoscaler.enabled=true"}

@@ -9,10 +9,10 @@ func TestValuesReachEveryPartOfTheChart_H1(t *testing.T) {
 	const warning = "PostgreSQL connections"
 	for values, c := range map[string]struct{ has, lacks []string }{
 		"": {[]string{`cidr: "::/0", except: ["fc00::/7","fe80::/10"]`}, []string{warning}},
-		"{autoscaler: {enabled: true, caSecret: ca}, tls: {secretName: api}}": {
+		"{autoscaler: {enabled: true, caSecret: ca, gateways: 3-50, hosts: 3-100}, tls: {secretName: api}}": {
 			[]string{"--server=https://granary:80", "--ca-file=/etc/granary/ca/ca.crt", "secretName: ca,", "3020 " + warning}, nil},
-		"autoscaler: {enabled: true, gateways: 3-10, hosts: 3-40}": {[]string{"--server=http://granary:80"}, []string{"--ca-file", warning}},
-		"networkPolicies: {blockedNetworks: [10.0.0.0/8]}":         {[]string{`except: ["10.0.0.0/8"]`, `except: ["fc00::/7","fe80::/10"]`}, nil},
+		"autoscaler: {enabled: true}":                      {[]string{"--server=http://granary:80"}, []string{"--ca-file", warning}},
+		"networkPolicies: {blockedNetworks: [10.0.0.0/8]}": {[]string{`except: ["10.0.0.0/8"]`, `except: ["fc00::/7","fe80::/10"]`}, nil},
 	} {
 		out := run(t, "helm", "install", "granary", chart, "--dry-run=client", "--namespace", namespace, "--values", valuesFile(t, values))
 		for _, text := range c.has {
