@@ -42,6 +42,12 @@ func (n *Node) DropCacheOn(ctx context.Context, node string, what *nodev1.DropCa
 	return r.GetCacheDropped(), err
 }
 
+// DiagnoseOn calls [Config.Diagnose] on the node of that name. Errors are those of [Node.Drain].
+func (n *Node) DiagnoseOn(ctx context.Context, node string, what *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error) {
+	r, err := n.adminOn(ctx, node, &nodev1.AdminRequest{Operation: &nodev1.AdminRequest_Diagnose{Diagnose: what}})
+	return r.GetDiagnosis(), err
+}
+
 const maxActivations = 10_000
 
 func (n *Node) adminOn(ctx context.Context, node string, r *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
@@ -101,6 +107,10 @@ func (n *Node) serveAdmin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.
 			out = n.cfg.DropCache(op.DropCache)
 		}
 		return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_CacheDropped{CacheDropped: out}}, nil
+	case *nodev1.AdminRequest_Diagnose:
+		if n.cfg.Diagnose != nil {
+			return &nodev1.AdminResponse{Result: &nodev1.AdminResponse_Diagnosis{Diagnosis: n.cfg.Diagnose(ctx, op.Diagnose)}}, nil
+		}
 	case *nodev1.AdminRequest_Rebalance:
 		moves, err := n.rebalance(ctx, op.Rebalance.GetDryRun())
 		if err != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -48,6 +49,8 @@ type Config struct {
 
 	// DropCache drops what the node has cached, for an operator; nil: it caches nothing.
 	DropCache func(*nodev1.DropCache) *nodev1.CacheDropped
+	// Diagnose runs the node's checks for an operator; nil: it has none.
+	Diagnose func(context.Context, *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis
 
 	Shared *Shared // nil in single-node mode
 }

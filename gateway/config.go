@@ -57,6 +57,8 @@ type Config struct {
 	Backups operator.Backups
 	// Bucket manages the bucket of source files; nil: its service answers UNIMPLEMENTED.
 	Bucket operator.Bucket
+	// Doctor diagnoses the cluster; nil: its service answers UNIMPLEMENTED.
+	Doctor operator.Doctor
 
 	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
 	MultiSearcher search.MultiSearcher

@@ -110,7 +110,7 @@ func (g *Gateway) operatorServer() *connect.Server {
 	s := connect.NewServer(requestID, g.traced, g.accessLog, g.audited, g.encodeErrors, recoverPanics,
 		g.deadline, g.auth.AuthenticateOperator, g.refuseWhenFull, g.validate, neverCached)
 	operator.Register(s, g.backend, operator.Config{Cluster: g.cfg.Cluster, SingleNode: g.cfg.SingleNode, Caches: g.cfg.Caches, Keys: g.cfg.Keys,
-		Backups: g.cfg.Backups, Bucket: g.cfg.Bucket, Tenants: g.cfg.Tenants, Usage: g.cfg.Usage, KeyPepper: g.cfg.KeyPepper})
+		Backups: g.cfg.Backups, Bucket: g.cfg.Bucket, Doctor: g.cfg.Doctor, Tenants: g.cfg.Tenants, Usage: g.cfg.Usage, KeyPepper: g.cfg.KeyPepper})
 	tenancy.RegisterAdmin(s, g.backend, g.cfg.tenantServices())
 	s.SetUnknownHandler(g.unknownMethod)
 	return s

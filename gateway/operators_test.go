@@ -32,7 +32,7 @@ func ofOperators(procedure string) bool {
 	return strings.HasPrefix(procedure, clusterService) || strings.HasPrefix(procedure, encryptionService) ||
 		strings.HasPrefix(procedure, tenantAdminService) || strings.HasPrefix(procedure, "/granary.v1.ErasureAdminService/") ||
 		strings.HasPrefix(procedure, auditAdminService) || strings.HasPrefix(procedure, "/granary.v1.BackupService/") ||
-		strings.HasPrefix(procedure, "/granary.v1.BucketService/")
+		strings.HasPrefix(procedure, "/granary.v1.BucketService/") || strings.HasPrefix(procedure, "/granary.v1.DoctorService/")
 }
 
 // keyed is an authority whose key the test has, to sign what the authority would not.

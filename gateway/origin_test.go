@@ -52,6 +52,7 @@ func streamRequests(t *testing.T) map[string][]string {
 		"ExportTenant":        {`{}`},
 		"MoveSources":         {`{"target":"SOURCE_LOCATION_DATABASE"}`},
 		"SweepBucket":         {`{}`},
+		"RunBackup":           {`{}`},
 		"StreamBackup":        {`{}`},
 		"RestoreBackup":       {`{"spec":{"sourceTenant":"acme"}}`},
 	}
@@ -62,7 +63,7 @@ var asksNoGrain = []string{
 	"ListConnectorTypes", "WhoAmI", "AppendUpload", "UploadPart", // of the call alone
 	"GetFile", "ListFiles", "DownloadFile", "GetAnswer", "DeleteAnswer",
 	"ListNodes", "GetView", "GetPlacement", "ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan", "InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant", "Rebalance", "ListDeadLetters",
-	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket",
+	"ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant", "StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket", "RunBackup", "Diagnose", "GetDiagnosticFile",
 	"ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",
 	"ListTenantAuditEvents", "GetTenantCheckpoint", "ExportTenantAudit", "VerifyTenantAudit",
 	"GetErasureReceipt", "ListErasureReceipts", "GetReceiptKey", "ListTenantErasures",

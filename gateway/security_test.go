@@ -93,7 +93,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"ListAuditEvents": `{}`, "GetCheckpoint": `{}`, "ListTenantAuditEvents": `{"tenant":"acme"}`, "GetTenantCheckpoint": `{"tenant":"acme"}`,
 
 		"ListKeys": `{}`, "RotateKey": `{"tenant":"acme"}`, "RotateMasterKey": `{}`, "ReencryptTenant": `{"tenant":"acme"}`,
-		"GetBucket": `{}`, "AdoptBucket": `{}`,
+		"GetBucket": `{}`, "AdoptBucket": `{}`, "Diagnose": `{}`, "GetDiagnosticFile": `{"file":"build.txt"}`,
 		"GetErasureReceipt": `{"name":"erasureReceipts/0123456789abcdef0123456789abcdef"}`, "ListErasureReceipts": `{}`,
 		"GetReceiptKey": `{}`, "ListTenantErasures": `{}`, "ExportEndUser": `{"user":"u1"}`, "EraseEndUser": `{"user":"u1"}`,
 	}

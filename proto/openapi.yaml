@@ -119,6 +119,12 @@ tags:
       A full restore needs no server: see granary backup restore.
 
       For operators.
+  - name: DoctorService
+    description: |-
+      Diagnoses a running server or cluster. Requires an operator credential. Any node can answer for
+      the whole cluster.
+
+      For operators.
   - name: BucketService
     description: |-
       Manages the S3-compatible bucket that stores source files. Requires an operator credential. Works
@@ -5135,6 +5141,37 @@ paths:
                 $ref: "#/components/schemas/StreamBackupResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.BackupService/RunBackup:
+    post:
+      tags:
+        - BackupService
+      operationId: runBackup
+      summary: Writes the next scheduled backup now, into the backup.directory of the node that receives the request, and prunes
+      description: |-
+        Writes the next scheduled backup now, into the backup.directory of the node that receives the
+        request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
+        FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RunBackupRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/RunBackupResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.BackupService/RestoreBackup:
     post:
       tags:
@@ -5146,6 +5183,9 @@ paths:
         The first message carries the spec and all others carry the backup. Nothing changes until the
         whole backup is received and verified. Existing data is never overwritten. What this server
         has erased or revoked since the backup stays so.
+
+        With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
+        of a newer backup of this store.
 
         Errors: INVALID_ARGUMENT (BACKUP_INVALID),
         FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
@@ -5172,6 +5212,69 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/RestoreBackupResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.DoctorService/Diagnose:
+    post:
+      tags:
+        - DoctorService
+      operationId: diagnose
+      summary: Has every node test its configuration and the services that it depends on
+      description: |-
+        Has every node test its configuration and the services that it depends on. Each node sends one
+        small request to each model service. A check fails after 15 seconds without an answer.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DiagnoseRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DiagnoseResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.DoctorService/GetDiagnosticFile:
+    post:
+      tags:
+        - DoctorService
+      operationId: getDiagnosticFile
+      summary: Returns one file of a node's support bundle
+      description: |-
+        Returns one file of a node's support bundle. It contains no secret and no document text.
+
+        Errors: NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE), FAILED_PRECONDITION
+        (NODE_STATE) if the node is recording a CPU profile already, or runs an earlier release.
+
+        Required role: operator.
+      x-granary-role: operator
+      security:
+        - operator: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetDiagnosticFileRequest"
+            example:
+              file: build.txt
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetDiagnosticFileResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.BucketService/GetBucket:
@@ -8201,6 +8304,28 @@ components:
       properties:
         usage:
           $ref: "#/components/schemas/Usage"
+    DiagnoseRequest:
+      type: object
+      properties:
+        clientTime:
+          description: The caller's current time. If set, the server compares its clock with it.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+    DiagnoseResponse:
+      type: object
+      properties:
+        findings:
+          description: The results of all checks that apply, ordered by check.
+          type: array
+          items:
+            $ref: "#/components/schemas/Finding"
+        versions:
+          description: The version of each running node, by the node's id.
+          type: object
+          additionalProperties:
+            type: string
     Document:
       description: A document in a knowledge base.
       type: object
@@ -8977,6 +9102,8 @@ components:
                       - AUDIT_BROKEN
                       - AUDIT_UNAVAILABLE
                       - BACKUP_INVALID
+                      - BACKUP_NOT_SCHEDULED
+                      - BACKUP_RUNNING
                       - BUCKET_NOT_CONFIGURED
                       - BUCKET_UNAVAILABLE
                       - BUSY
@@ -9613,6 +9740,39 @@ components:
           pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
           examples:
             - 90s
+    Finding:
+      description: One result of a check.
+      type: object
+      properties:
+        check:
+          description: The check's stable name, such as database or certificates.
+          type: string
+        severity:
+          $ref: "#/components/schemas/FindingSeverity"
+        message:
+          description: What was found.
+          type: string
+        fix:
+          description: What to do. Empty if the check passed.
+          type: string
+        nodes:
+          description: Ids of the nodes with this result. Empty if it concerns the whole cluster.
+          type: array
+          items:
+            type: string
+    FindingSeverity:
+      description: |-
+        How urgent a finding is.
+
+        - `FINDING_SEVERITY_OK`: The check passed.
+        - `FINDING_SEVERITY_WARNING`: Something needs attention soon.
+        - `FINDING_SEVERITY_ERROR`: Something does not work.
+      type: string
+      enum:
+        - FINDING_SEVERITY_UNSPECIFIED
+        - FINDING_SEVERITY_OK
+        - FINDING_SEVERITY_WARNING
+        - FINDING_SEVERITY_ERROR
     FinishUpgradeRequest:
       type: object
       properties:
@@ -10026,6 +10186,39 @@ components:
       properties:
         connector:
           $ref: "#/components/schemas/Connector"
+    GetDiagnosticFileRequest:
+      type: object
+      required:
+        - file
+      properties:
+        node:
+          description: "The node's id. Default: the node that receives the request."
+          type: string
+          maxLength: 128
+        file:
+          description: The file's name. Those that end in .pprof are Go profiles.
+          type: string
+          enum:
+            - config.yaml
+            - errors.json
+            - metrics.txt
+            - build.txt
+            - cpu.pprof
+            - heap.pprof
+            - allocs.pprof
+            - goroutine.pprof
+        seconds:
+          description: "Length of a CPU profile. The call's deadline must be longer. Default: 5."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 50
+    GetDiagnosticFileResponse:
+      type: object
+      properties:
+        data:
+          type: string
+          contentEncoding: base64
     GetDocumentRequest:
       type: object
       required:
@@ -12876,6 +13069,24 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+    ReplayBackupSpec:
+      description: Repeats, after a full restore, the erasures and revocations that a newer backup or ledger records.
+      type: object
+      properties:
+        masterKey:
+          description: As in RestoreBackupSpec.
+          type: string
+          maxLength: 4096
+        bringBack:
+          description: Items to leave as they are, named as in RestoreBackupResponse.withheld.
+          type: array
+          items:
+            type: string
+            maxLength: 512
+          maxItems: 1000
+        validateOnly:
+          description: List the items, and change nothing.
+          type: boolean
     ReprocessDocumentRequest:
       type: object
       required:
@@ -12939,12 +13150,15 @@ components:
           examples:
             - "2027-01-01T09:00:00Z"
     RestoreBackupRequest:
-      description: Exactly one of `spec` and `data` is set.
+      description: Exactly one of `spec`, `replay` and `data` is set.
       type: object
       properties:
         spec:
           $ref: "#/components/schemas/RestoreBackupSpec"
           description: Sent in the first message.
+        replay:
+          $ref: "#/components/schemas/ReplayBackupSpec"
+          description: Sent in the first message, instead of spec.
         data:
           description: |-
             The backup, sent in all other messages.
@@ -12972,7 +13186,7 @@ components:
             What the backup has and the restore left out, because it was erased or revoked since. Each is
             knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
             files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
-            the backup.
+            the backup. A replay lists what it erased or revoked, and starts each name with tenants/{tenant}.
           type: array
           items:
             type: string
@@ -13431,6 +13645,26 @@ components:
           $ref: "#/components/schemas/Webhook"
         secret:
           type: string
+    RunBackupRequest:
+      type: object
+      properties:
+        full:
+          description: Copy everything again, even if backups are incremental.
+          type: boolean
+    RunBackupResponse:
+      type: object
+      properties:
+        location:
+          description: The backup's path on the node, or its s3:// URL.
+          type: string
+        sizeBytes:
+          description: Size of the backup's data, including what it shares with other backups.
+          type: string
+          format: int64
+        writtenBytes:
+          description: Size of the files that this backup added.
+          type: string
+          format: int64
     RunConnectorRequest:
       type: object
       required:
@@ -14191,6 +14425,12 @@ components:
             $ref: "#/components/schemas/Turn"
     StreamBackupRequest:
       type: object
+      properties:
+        ledger:
+          description: |-
+            Stream only the keys, journals and erasure receipts. Such a ledger can be replayed after a full
+            restore, but not restored.
+          type: boolean
     StreamBackupResponse:
       type: object
       properties:

@@ -11,6 +11,7 @@
 //  4. One commit removes the marker, and the grain reloads.
 //
 // Erasures and revocations that the cluster has made since the backup are applied again before step 4; see since.go.
+// After a full restore, [Replay] takes them from a newer backup.
 //
 // Until step 4 the knowledge base is invisible. A grain that loads the marker erases it, so an
 // interrupted restore leaves no partial knowledge base.

@@ -53,17 +53,7 @@ func (j *job) finish() *granaryv1.RestoreBackupResponse {
 // loadErasures reads the receipts that the cluster has and the backup lacks. It reports whether the source tenant
 // has existed here without a break, so that its state shows what was revoked.
 func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
-	inBackup := make(map[string]bool)
-	j.erased = make(map[string]time.Time)
-	err = j.eachReceipt(ctx, j.From, func(r kb.Receipt) { inBackup[r.Name] = true })
-	if err == nil {
-		err = j.eachReceipt(ctx, j.To, func(r kb.Receipt) {
-			if !inBackup[r.Name] && r.RequestTime.After(j.erased[r.Target]) {
-				j.erased[r.Target] = r.RequestTime
-			}
-		})
-	}
-	if err == nil {
+	if err = j.compareReceipts(ctx, j.From, j.To); err == nil {
 		continues, err = j.continues(ctx, journal.Identity{Kind: grain.KindTenant, Tenant: j.SourceTenant, ID: j.SourceTenant})
 	}
 	if err == nil && !continues {
@@ -71,6 +61,20 @@ func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
 			"Repeat those erasures and revocations.", j.SourceTenant)
 	}
 	return continues, err
+}
+
+// compareReceipts sets j.erased to the erasures that only the newer store has.
+func (j *job) compareReceipts(ctx context.Context, older, newer Store) error {
+	known := make(map[string]bool)
+	j.erased = make(map[string]time.Time)
+	if err := j.eachReceipt(ctx, older, func(r kb.Receipt) { known[r.Name] = true }); err != nil {
+		return err
+	}
+	return j.eachReceipt(ctx, newer, func(r kb.Receipt) {
+		if !known[r.Name] && r.RequestTime.After(j.erased[r.Target]) {
+			j.erased[r.Target] = r.RequestTime
+		}
+	})
 }
 
 func (j *job) eachReceipt(ctx context.Context, store Store, visit func(kb.Receipt)) error {
@@ -161,18 +165,26 @@ func (c *copier) changeSince(d *kb.Document, present *kb.KB) kb.Event {
 	if c.staysErased(name, d.Created) || isErasing && c.withhold(name) {
 		return &kb.DocumentDeleteRequested{ID: d.ID, By: c.Header.GetPrincipal()}
 	}
-	if now == nil || d.Source.File != "" {
+	if now == nil {
 		return nil
 	}
-	version := d.Version // a wider rule that came with a later version does not open this one
-	if d.Live != nil {
-		version = d.Live.Version
-	}
-	rule := c.state.Access.Policy().Narrow(d.Access(), present.Access.Policy().Resolve(now.AccessAt(version)))
+	rule := narrowedRule(c.state, d, present, now)
 	if rule == nil || !c.withhold(name+"/access") {
 		return nil
 	}
 	return &kb.DocumentAccessChanged{ID: d.ID, Access: rule}
+}
+
+// narrowedRule returns the rule that admits only the readers of a document in both states, or nil if it has lost none.
+func narrowedRule(older *kb.KB, before *kb.Document, newer *kb.KB, now *kb.Document) *kb.AccessRule {
+	if before.Source.File != "" {
+		return nil
+	}
+	version := before.Version // a wider rule that came with a later version does not open this one
+	if before.Live != nil {
+		version = before.Live.Version
+	}
+	return older.Access.Policy().Narrow(before.Access(), newer.Access.Policy().Resolve(now.AccessAt(version)))
 }
 
 // checkDeniedGroups refuses a knowledge base whose rules deny groups of the backup's directory that the target tenant

@@ -29,9 +29,9 @@ done
 `
 
 // inPlace are the errors that examples may get: on a server that is alone, of a site that
-// is not there, of a server without a language model, and of a document that is ready before its
+// is not there, of a server without a language model or a backup schedule, and of a document that is ready before its
 // processing can be stopped.
-var inPlace = regexp.MustCompile(`(?s)ClusterService/.*"CLUSTER_SINGLE_NODE"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete)Answer.*"ANSWER_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`)
+var inPlace = regexp.MustCompile(`(?s)ClusterService/.*"CLUSTER_SINGLE_NODE"|/RunBackup.*"BACKUP_NOT_SCHEDULED"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete)Answer.*"ANSWER_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`)
 
 // A6: every example of the API's page works as it stands, from the first to the last.
 func TestExamplesOfTheAPIWork_A6(t *testing.T) {

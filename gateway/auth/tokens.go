@@ -150,3 +150,14 @@ func (t *Tokens) Warm(ctx context.Context) error {
 	}
 	return errors.Join(errs...)
 }
+
+// Probe fetches and parses the issuer's keys.
+func (c IssuerConfig) Probe(ctx context.Context) error {
+	client := newClient()
+	defer client.CloseIdleConnections()
+	text, err := c.source(client)(ctx)
+	if err == nil {
+		_, _, err = parseSet(text)
+	}
+	return err
+}

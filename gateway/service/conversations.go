@@ -1,10 +1,10 @@
 package service
 
 import (
-	"crypto/sha256"
-	"fmt"
+	"path"
 
 	"granary.dev/granary/internal/domain/answertext"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Conversations keeps the conversations that previous_answer_id continues; [journal.TTLStore] satisfies it. A value
@@ -12,6 +12,7 @@ import (
 type Conversations = answertext.Entries
 
 // ConversationPrefix starts the keys of one user's conversations.
-func ConversationPrefix(user string) string {
-	return fmt.Sprintf("answers/%x/", sha256.Sum256([]byte(user)))
-}
+func ConversationPrefix(user string) string { return ConversationPrefixOf(kb.UserTarget(user)) }
+
+// ConversationPrefixOf is [ConversationPrefix] for the target of a user's erasure receipt.
+func ConversationPrefixOf(target string) string { return "answers/" + path.Base(target) + "/" }

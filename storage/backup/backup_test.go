@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -131,15 +130,13 @@ func TestO1_ScheduleKeepsTheNewestVerifiedBackups(t *testing.T) {
 		var corrupt, paused atomic.Bool
 		start := time.Now()
 		s := &backup.Schedule{Directory: dir, Every: time.Hour, Keep: 2, Paused: paused.Load, Logger: slog.New(slog.DiscardHandler),
-			Write: func(_ context.Context, w io.Writer) error {
-				_, err := fmt.Fprint(w, !corrupt.Load())
-				return err
-			},
-			Verify: func(_ context.Context, r io.Reader) error {
-				if data, _ := io.ReadAll(r); string(data) != "true" {
-					return backup.ErrInvalid
+			Keyring: func() backup.Keyring { return nil },
+			Write: func(_ context.Context, start backup.StartFunc) error {
+				w, err := start(backup.Header{})
+				if err != nil || corrupt.Load() {
+					return err
 				}
-				return nil
+				return w.Close(nil)
 			}}
 		go s.Run(t.Context())
 		expect := func(after time.Duration, failures int64, ages ...time.Duration) {

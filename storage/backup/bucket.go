@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -18,11 +19,7 @@ func Upload(ctx context.Context, client *s3.Client, key string, write func(io.Wr
 	if err != nil {
 		return err
 	}
-	if err = write(w); err == nil {
-		err = w.Commit(ctx)
-	}
-	_ = w.Abort() // the first error matters more
-	return err
+	return finish(ctx, w, write(w))
 }
 
 // Bucket is like [Directory], for a folder of a bucket. Objects cannot be renamed, so a backup counts
@@ -45,12 +42,12 @@ func (b Bucket) read(ctx context.Context) (files []File, partial map[string]time
 			if key, ok := strings.CutSuffix(o.Key, partialSuffix); ok {
 				partial[key] = o.Modified()
 			} else if created, err := time.Parse(timeLayout+fileSuffix, strings.TrimPrefix(o.Key, b.prefix())); err == nil {
-				files = append(files, File{Path: o.Key, Created: created, Bytes: o.Size})
+				files = append(files, File{Name: o.Key, Created: created, Bytes: o.Size})
 			}
 		}
 		return nil
 	})
-	files = slices.DeleteFunc(files, func(f File) bool { _, is := partial[f.Path]; return is })
+	files = slices.DeleteFunc(files, func(f File) bool { _, is := partial[f.Name]; return is })
 	slices.SortFunc(files, func(a, b File) int { return a.Created.Compare(b.Created) })
 	return files, partial, err
 }
@@ -102,7 +99,7 @@ func (b Bucket) writeAndVerify(ctx context.Context, key string, write func(io.Wr
 			case <-done:
 				return
 			case <-time.After(schedulePoll):
-				_ = b.mark(ctx, key) // at worst, another node starts a backup too
+				_ = b.mark(ctx, key) // the lock still keeps other nodes out
 			}
 		}
 	})
@@ -119,7 +116,9 @@ func (b Bucket) writeAndVerify(ctx context.Context, key string, write func(io.Wr
 // discard removes an unverified backup, its marker last.
 func (b Bucket) discard(ctx context.Context, key string) error {
 	uploads, err := b.Client.Uploads(ctx, key)
-	for _, u := range uploads {
+	packs, packsErr := b.Client.Uploads(ctx, b.dataFolder())
+	err = errors.Join(err, packsErr)
+	for _, u := range slices.Concat(uploads, packs) {
 		err = errors.Join(err, b.Client.AbortUpload(ctx, u))
 	}
 	if s3.IsRejection(err) { // leftover parts must not prevent all later backups
@@ -131,14 +130,31 @@ func (b Bucket) discard(ctx context.Context, key string) error {
 	return b.Client.Delete(ctx, key+partialSuffix)
 }
 
-// Prune implements [Destination].
-func (b Bucket) Prune(ctx context.Context, keep int) error {
-	files, _, err := b.read(ctx)
-	if err != nil { // an incomplete listing may lack a marker
-		return err
+// Open implements [Folder].
+func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	body, _, err := b.Client.Get(ctx, name)
+	if s3.IsNotFound(err) {
+		err = &fs.PathError{Op: "open", Path: b.Client.URL(name), Err: fs.ErrNotExist}
 	}
-	for _, f := range files[:max(0, len(files)-keep)] {
-		err = errors.Join(err, b.Client.Delete(ctx, f.Path))
-	}
-	return err
+	return body, err
 }
+
+func (b Bucket) dataFolder() string { return dataFolderOf(b.StoreID) }
+
+func (b Bucket) listData(ctx context.Context) (map[string]int64, error) {
+	sizes := make(map[string]int64)
+	return sizes, b.Client.List(ctx, b.dataFolder(), func(page []s3.Object) error {
+		for _, o := range page {
+			if !strings.HasSuffix(o.Key, "/") {
+				sizes[o.Key] = o.Size
+			}
+		}
+		return nil
+	})
+}
+
+func (b Bucket) create(ctx context.Context, name string) (pendingFile, error) {
+	return b.Client.NewWriter(ctx, name)
+}
+
+func (b Bucket) remove(ctx context.Context, name string) error { return b.Client.Delete(ctx, name) }

@@ -23,29 +23,44 @@ const (
 
 // WriteFile writes a backup to a temporary file beside path. It renames the file only after write
 // has succeeded and the data is on disk, so a failure leaves an existing file unchanged.
-func WriteFile(path string, write func(*os.File) error) (err error) {
+func WriteFile(path string, write func(*os.File) error) error {
+	f, err := createFile(path)
+	if err != nil {
+		return err
+	}
+	return finish(context.Background(), f, write(f.File))
+}
+
+// temporaryFile is a pendingFile on disk.
+type temporaryFile struct {
+	*os.File
+	path string
+}
+
+func createFile(path string) (temporaryFile, error) {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+partialSuffix)
-	if err != nil {
+	return temporaryFile{f, path}, err
+}
+
+// Commit implements pendingFile.
+func (f temporaryFile) Commit(context.Context) error {
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name()) // the first error matters more
-		}
-	}()
-	if err = write(f); err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err := os.Rename(f.Name(), f.path); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
+	return syncDir(filepath.Dir(f.path))
+}
+
+// Abort implements pendingFile.
+func (f temporaryFile) Abort() error {
+	_ = f.Close() // Commit may have closed it
+	return removeFile(f.Name())
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
@@ -59,13 +74,6 @@ type Directory struct {
 	StoreID string
 }
 
-// File is a complete backup in a [Destination].
-type File struct {
-	Path    string
-	Created time.Time
-	Bytes   int64
-}
-
 // String returns the directory's path.
 func (d Directory) String() string { return d.Path }
 
@@ -73,7 +81,7 @@ func (d Directory) String() string { return d.Path }
 func (d Directory) List(_ context.Context, now time.Time) (files []File, busy bool, err error) {
 	err = d.each(func(path, rest string, info fs.FileInfo) error {
 		if created, err := time.Parse(timeLayout+fileSuffix, rest); err == nil {
-			files = append(files, File{Path: path, Created: created, Bytes: info.Size()})
+			files = append(files, File{Name: filepath.Base(path), Created: created, Bytes: info.Size()})
 		}
 		busy = busy || strings.HasSuffix(rest, partialSuffix) && now.Sub(info.ModTime()) < activeFor
 		return nil
@@ -107,13 +115,45 @@ func (d Directory) Add(_ context.Context, now time.Time, write func(io.Writer) e
 	})
 }
 
-// Prune implements [Destination].
-func (d Directory) Prune(ctx context.Context, keep int) error {
-	files, _, err := d.List(ctx, time.Time{})
-	for _, f := range files[:max(0, len(files)-keep)] {
-		err = errors.Join(err, removeFile(f.Path))
+// Open implements [Folder].
+func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(filepath.Join(d.Path, name))
+}
+
+func (d Directory) dataFolder() string { return dataFolderOf(d.StoreID) }
+
+func (d Directory) listData(context.Context) (map[string]int64, error) {
+	entries, err := os.ReadDir(filepath.Join(d.Path, d.dataFolder()))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	return err
+	sizes := make(map[string]int64)
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil {
+			return nil, err
+		}
+		if !info.IsDir() {
+			sizes[d.dataFolder()+e.Name()] = info.Size()
+		}
+	}
+	return sizes, err
+}
+
+func (d Directory) create(_ context.Context, name string) (pendingFile, error) {
+	path := filepath.Join(d.Path, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	return createFile(path)
+}
+
+// remove syncs the deletion of a backup, so that a crash cannot bring it back without its packs.
+func (d Directory) remove(_ context.Context, name string) error {
+	if err := removeFile(filepath.Join(d.Path, name)); err != nil || !strings.HasSuffix(name, fileSuffix) {
+		return err
+	}
+	return syncDir(d.Path)
 }
 
 func (d Directory) prefix() string { return filePrefix + d.StoreID + "-" }

@@ -4,15 +4,17 @@
 // A backup holds the rows of one database snapshot as they are stored, so tenant content stays
 // encrypted. Each store maps its schema to [Tables]. Readers and writers hold one frame in memory.
 //
-// A reader returns no row before its frame has passed its checksum. Only the trailer proves that
-// the file is complete, so a consumer must not publish anything until the reader has ended without
-// an error.
+// An incremental backup keeps its rows in packs that it shares with others; see pack.go.
+//
+// Only the trailer proves that a backup is complete and intact, so a consumer must not publish
+// anything until the reader has ended without an error.
 package backup
 
 import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 )
 
@@ -33,8 +35,13 @@ const BlobPartSize = 512 << 10
 // PartsOfSize is the SQL expression for the number of parts of a blob of o.size bytes.
 const PartsOfSize = "(o.size - 1) / (512 << 10) + 1"
 
-// Version is the version of the file format.
-const Version = 1
+// Version is the newest version of the file format. Self-contained backups keep version 1.
+const Version = 2
+
+// isLedgerTable reports whether a table is needed to tell what was erased and revoked.
+func isLedgerTable(table string) bool {
+	return slices.Contains([]string{"tenant_keys", "owner", "events", "snapshots", "receipts"}, table)
+}
 
 // Header describes a backup.
 type Header struct {
@@ -55,6 +62,10 @@ type Header struct {
 	Qdrant bool `json:"qdrant,omitempty"`
 	// Bucket is set if the server stored source files in a bucket. The backup has their bytes.
 	Bucket bool `json:"bucket,omitempty"`
+	// Incremental is set if the rows are in packs beside the file.
+	Incremental bool `json:"incremental,omitempty"`
+	// Ledger is set if the file has only keys, journals and receipts. It cannot be restored.
+	Ledger bool `json:"ledger,omitempty"`
 }
 
 // Table is the name and the columns of the rows that follow it.
@@ -76,6 +87,7 @@ const (
 	frameHeader  = 'H'
 	frameTable   = 'T'
 	frameRows    = 'R'
+	framePack    = 'P'
 	frameTrailer = 'E'
 )
 
@@ -101,6 +113,10 @@ var (
 	ErrInvalid = errors.New("invalid backup")
 	// ErrNewer means that a backup has data that this release cannot read.
 	ErrNewer = errors.New("the backup was written by a newer version of granary; use that version or a later one")
+	// ErrLedger means that a ledger was given where a backup is needed.
+	ErrLedger = Invalidf("the file is a ledger without documents; it is only for granary backup replay")
+	// ErrBusy means that a scheduled backup is being written already.
+	ErrBusy = errors.New("another backup is being written")
 	// ErrNotEmpty means that the target of a restore already has data.
 	ErrNotEmpty = errors.New("the target is not empty")
 )

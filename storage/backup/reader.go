@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -36,11 +37,16 @@ type Reader struct {
 	trailer  trailer
 	expected []byte // digest; nil accepts any
 	err      error
+
+	packs    []packRef                          // up to the current frame
+	pack     *packReader                        // of the current frame, once a row was read
+	openPack func(packRef) (*packReader, error) // returns nil to skip a pack
 }
 
 // NewReader reads the header. Errors: [ErrInvalid], [ErrNewer].
 func NewReader(in io.Reader) (*Reader, error) {
 	r := &Reader{in: in, digest: sha256.New()}
+	r.UseFolder(context.Background(), nil)
 	if err := r.fill(len(magic)); err != nil && !errors.Is(err, ErrInvalid) {
 		return nil, err
 	}
@@ -62,7 +68,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 // NextTable skips the rest of the current table and advances to the next. It returns false after
 // the trailer or an error.
 func (r *Reader) NextTable() bool {
-	for r.err == nil && r.kind == frameRows && r.order > 0 {
+	for r.inRows() && r.order > 0 {
 		r.readFrame()
 	}
 	if r.kind == frameTrailer {
@@ -89,10 +95,15 @@ func (r *Reader) Table() Table { return r.table }
 
 // Next advances to the next row of the current table.
 func (r *Reader) Next() bool {
-	for r.err == nil && r.kind == frameRows && len(r.payload) == 0 {
-		r.readFrame()
+	for r.inRows() && len(r.payload) == 0 {
+		if r.kind == framePack {
+			r.readPackRow()
+		}
+		if r.err == nil && len(r.payload) == 0 {
+			r.readFrame()
+		}
 	}
-	if r.err != nil || r.kind != frameRows {
+	if !r.inRows() {
 		return false
 	}
 	for i := range r.values {
@@ -103,6 +114,8 @@ func (r *Reader) Next() bool {
 	}
 	return true
 }
+
+func (r *Reader) inRows() bool { return r.err == nil && (r.kind == frameRows || r.kind == framePack) }
 
 func (r *Reader) readValue(value *any) bool {
 	if len(r.payload) == 0 {
@@ -167,6 +180,7 @@ func (r *Reader) Err() error { return r.err }
 
 // readFrame reads and checks the next frame.
 func (r *Reader) readFrame() {
+	r.Close()
 	start := r.offset
 	r.kind, r.payload = 0, nil
 	clear(r.values)
@@ -193,6 +207,9 @@ func (r *Reader) readFrame() {
 		return
 	}
 	r.digest.Write(frame)
+	if r.kind == framePack {
+		r.readPackRef()
+	}
 }
 
 func (r *Reader) readTrailer() {

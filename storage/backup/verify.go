@@ -2,10 +2,11 @@ package backup
 
 import (
 	"context"
-	"io"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -21,7 +22,7 @@ type Keyring interface {
 // Summary lists the contents of a backup.
 type Summary struct {
 	Header
-	Bytes  int64 `json:"bytes"`
+	Bytes  int64 `json:"bytes"` // with the rows in packs
 	digest []byte
 	// MasterKeyIDs are the master keys that a restore needs. KMS is the key that wraps them, if any.
 	MasterKeyIDs []string `json:"master_key_ids"`
@@ -48,7 +49,7 @@ type Tenant struct {
 // Verify reads a whole backup and checks its checksums. With a keyring, it also checks that the
 // master key unwraps every key, and that the file is the one that the server signed.
 func Verify(ctx context.Context, r *Reader, keys Keyring) (*Summary, error) {
-	c := counter{Summary: Summary{Header: r.Header, Rows: make(map[string]int64)}, tenants: make(map[string]*Tenant), documents: make(map[string]bool)}
+	c := counter{Summary: Summary{Header: r.Header, Rows: make(map[string]int64)}, tenants: make(map[string]*Tenant), documents: make(map[uint64]bool)}
 	for r.NextTable() {
 		var rows int64
 		for ; r.Next(); rows++ {
@@ -67,10 +68,20 @@ func Verify(ctx context.Context, r *Reader, keys Keyring) (*Summary, error) {
 	if c.Authenticated = keys != nil; c.Authenticated && !keys.Authenticates(r.trailer.SHA256, r.trailer.Signature) {
 		return nil, Invalidf("the file was altered: its signature does not match")
 	}
-	c.Bytes, c.digest = r.offset, r.trailer.SHA256
+	c.Bytes, c.digest = r.offset+liveBytes(r.packs), r.trailer.SHA256
+	for _, t := range c.tenants {
+		slices.Sort(t.KnowledgeBases)
+	}
 	c.Tenants = slices.AppendSeq([]*Tenant{}, maps.Values(c.tenants))
 	slices.SortFunc(c.Tenants, func(a, b *Tenant) int { return strings.Compare(a.ID, b.ID) })
 	return &c.Summary, nil
+}
+
+func liveBytes(packs []packRef) (sum int64) {
+	for _, p := range packs {
+		sum += p.LiveBytes
+	}
+	return sum
 }
 
 // Expect makes the reader fail at the end unless it has read the file that was verified.
@@ -81,7 +92,7 @@ type counter struct {
 	Summary
 	tenants   map[string]*Tenant
 	uid       string          // of the knowledge base whose attempts are being read
-	documents map[string]bool // seen in it
+	documents map[uint64]bool // hashes of those seen in it; packs have no order, so then of all
 }
 
 func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
@@ -103,11 +114,11 @@ func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
 	}
 	switch r.table.Name {
 	case "attempts":
-		if uid := r.Text("uid"); uid != c.uid {
+		if uid := r.Text("uid"); uid != c.uid && !c.Incremental {
 			c.uid = uid
 			clear(c.documents)
 		}
-		if document := r.Text("document"); !c.documents[document] {
+		if document := xxhash.Sum64String(r.Text("uid") + "/" + r.Text("document")); !c.documents[document] {
 			c.documents[document] = true
 			t.Documents++
 		}
@@ -161,55 +172,4 @@ func (c *counter) countGrain(r *Reader) {
 // keyRecord returns the current row of tenant_keys, without its times.
 func keyRecord(r *Reader) journal.KeyRecord {
 	return journal.KeyRecord{Tenant: r.Text("tenant"), Version: r.Int("version"), Wrapped: slices.Clone(r.Bytes("wrapped")), Master: r.Text("master")}
-}
-
-// ExtractTenant copies what a restore of one tenant needs into a smaller, unsigned backup. If
-// rewrap is not nil, it replaces the key records. The output is complete only if the input is intact.
-func ExtractTenant(out io.Writer, r *Reader, tenant string, rewrap func(journal.KeyRecord) (journal.KeyRecord, error)) error {
-	w, err := NewWriter(out, r.Header)
-	if err != nil {
-		return err
-	}
-	needed := []string{"tenant_keys", "owner", "events", "snapshots", "files", "attempts", "chunks", "vectors", "blobs", "blob_parts", "indexes", "index_parts"}
-	for r.NextTable() {
-		if !slices.Contains(needed, r.table.Name) {
-			continue
-		}
-		err := w.StartTable(r.table)
-		for err == nil && r.Next() {
-			switch owner := r.Bytes("tenant"); {
-			case r.table.Name == "tenant_keys" && (string(owner) == tenant || string(owner) == journal.StoreKeys):
-				err = copyKeys(w, r, rewrap)
-			case string(owner) == tenant:
-				err = w.WriteRow(r.values)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if r.err != nil {
-		return r.err
-	}
-	return w.Close(nil)
-}
-
-func copyKeys(w *Writer, r *Reader, rewrap func(journal.KeyRecord) (journal.KeyRecord, error)) error {
-	record, row := keyRecord(r), slices.Clone(r.values)
-	if rewrap == nil || record.Destroyed() {
-		return w.WriteRow(row)
-	}
-	record, err := rewrap(record)
-	if err != nil {
-		return err
-	}
-	for i, column := range r.table.Columns {
-		switch column {
-		case "wrapped":
-			row[i] = record.Wrapped
-		case "master":
-			row[i] = record.Master
-		}
-	}
-	return w.WriteRow(row)
 }

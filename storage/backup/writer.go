@@ -10,18 +10,22 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
+	"slices"
 )
 
 // Writer writes a backup. After an error, discard the output.
 type Writer struct {
-	out      io.Writer
-	digest   hash.Hash
-	frame    []byte // starts with room for the frame's head
-	previous []span // by column: the bytes of the previous row
-	table    string
+	out       io.Writer
+	digest    hash.Hash
+	frame     []byte // starts with room for the frame's head
+	previous  []span // by column: the bytes of the previous row
+	table     string
+	header    Header
+	increment *increment // nil for a self-contained backup
 
 	// OpenPointer, if not nil, is called with the first part of each blob. If that only points to the
-	// blob's bytes, it returns them, and the writer stores them instead. Otherwise it returns nil.
+	// blob's bytes, it returns them, and the writer stores them instead. Otherwise it returns nil. A single
+	// byte stands for a lost blob.
 	OpenPointer func(part []byte) (io.ReadCloser, error)
 }
 
@@ -29,27 +33,70 @@ type Writer struct {
 type span struct{ start, end int }
 
 // NewWriter starts a backup. It sets the header's version.
-func NewWriter(out io.Writer, h Header) (*Writer, error) {
-	w := &Writer{out: out, digest: sha256.New(), frame: make([]byte, frameHeadSize)}
+func NewWriter(out io.Writer, h Header) (*Writer, error) { return newWriter(out, h, nil) }
+
+func newWriter(out io.Writer, h Header, inc *increment) (*Writer, error) {
+	if h.Version, h.Incremental = 1, inc != nil; h.Incremental || h.Ledger {
+		h.Version = Version
+	}
+	w := &Writer{out: out, header: h, increment: inc, digest: sha256.New(), frame: make([]byte, frameHeadSize)}
 	if err := w.write([]byte(magic)); err != nil {
 		return nil, err
 	}
-	h.Version = Version
 	return w, w.writeJSON(frameHeader, h)
+}
+
+// Tables returns the tables that this kind of backup includes.
+func (w *Writer) Tables() []string {
+	return slices.DeleteFunc(Tables(), func(t string) bool {
+		return w.header.Incremental && isDerived(t) || w.header.Ledger && !isLedgerTable(t)
+	})
+}
+
+// usesPacks reports whether the current table's rows go to packs. Keys do not, because they must stay in order.
+func (w *Writer) usesPacks() bool { return w.increment != nil && w.table != "tenant_keys" }
+
+func (w *Writer) endTable() error {
+	if !w.usesPacks() {
+		return w.flushRows()
+	}
+	packs, err := w.increment.endTable()
+	for i := 0; err == nil && i < len(packs); i++ {
+		err = w.writeJSON(framePack, packs[i])
+	}
+	return err
 }
 
 // StartTable ends the current table and starts the next.
 func (w *Writer) StartTable(t Table) error {
-	if err := w.flushRows(); err != nil {
+	if err := w.endTable(); err != nil {
 		return err
 	}
 	w.table, w.previous = t.Name, make([]span, len(t.Columns))
+	if w.usesPacks() {
+		if err := w.increment.startTable(t); err != nil {
+			return err
+		}
+	}
 	return w.writeJSON(frameTable, t)
 }
 
 // WriteRow adds a row to the current table. A value is nil, an int64, a string or a []byte.
 func (w *Writer) WriteRow(values []any) error {
-	if w.OpenPointer == nil || w.table != "blob_parts" || values[2] != int64(0) { // tenant, id, part, data
+	if len(values) != len(w.previous) {
+		return fmt.Errorf("backup: a row has %d values for %d columns", len(values), len(w.previous))
+	}
+	isPart := w.table == "blob_parts" // tenant, id, part, data
+	startsRecord := !isPart || values[2] == int64(0)
+	if w.usesPacks() && startsRecord {
+		if err := w.increment.startRecord(values); err != nil {
+			return err
+		}
+	}
+	if w.usesPacks() && w.increment.reused {
+		return nil
+	}
+	if w.OpenPointer == nil || !isPart || !startsRecord {
 		return w.writeRow(values)
 	}
 	data, _ := values[3].([]byte)
@@ -66,12 +113,19 @@ func (w *Writer) WriteRow(values []any) error {
 	return nil
 }
 
+// HasBlob reports whether an earlier backup has the blob whose first part was just written. The caller may then
+// skip its other parts.
+func (w *Writer) HasBlob() bool { return w.usesPacks() && w.increment.reused }
+
 func (w *Writer) writeParts(tenant, id any, body io.Reader) error {
 	data := make([]byte, BlobPartSize)
 	for part := int64(0); ; part++ {
 		n, err := io.ReadFull(body, data)
 		if errors.Is(err, io.EOF) {
 			return nil
+		}
+		if part == 0 && n == 1 && w.usesPacks() { // the lost object may be back for the next backup
+			w.increment.preventReuse()
 		}
 		if err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
 			err = w.writeRow([]any{tenant, id, part, data[:n]})
@@ -82,42 +136,53 @@ func (w *Writer) writeParts(tenant, id any, body io.Reader) error {
 	}
 }
 
-func (w *Writer) writeRow(values []any) error {
-	if len(values) != len(w.previous) {
-		return fmt.Errorf("backup: a row has %d values for %d columns", len(values), len(w.previous))
+func (w *Writer) writeRow(values []any) (err error) {
+	if w.usesPacks() {
+		return w.increment.writeRow(values)
 	}
-	for i, value := range values {
-		switch v := value.(type) {
-		case nil:
-			w.frame, w.previous[i] = append(w.frame, tagNull), span{}
-		case int64:
-			w.frame, w.previous[i] = binary.AppendVarint(append(w.frame, tagInt), v), span{}
-		case string:
-			w.appendBytes(i, []byte(v))
-		case []byte:
-			w.appendBytes(i, v)
-		default:
-			return fmt.Errorf("backup: unsupported value of type %T", value)
-		}
-	}
-	if len(w.frame) < frameTarget {
-		return nil
+	if w.frame, err = appendRow(w.frame, values, w.previous); err != nil || len(w.frame) < frameTarget {
+		return err
 	}
 	return w.flushRows()
 }
 
-func (w *Writer) appendBytes(column int, b []byte) {
-	if p := w.previous[column]; p.end > 0 && bytes.Equal(w.frame[p.start:p.end], b) {
-		w.frame = append(w.frame, tagRepeat)
-		return
+// appendRow encodes a row. Unless previous is nil, it has the bytes of each column of the previous row in out.
+func appendRow(out []byte, values []any, previous []span) ([]byte, error) {
+	for i, value := range values {
+		var before, now span
+		if previous != nil {
+			before = previous[i]
+		}
+		switch v := value.(type) {
+		case nil:
+			out = append(out, tagNull)
+		case int64:
+			out = binary.AppendVarint(append(out, tagInt), v)
+		case string:
+			out, now = appendBytes(out, []byte(v), before)
+		case []byte:
+			out, now = appendBytes(out, v, before)
+		default:
+			return out, fmt.Errorf("backup: unsupported value of type %T", value)
+		}
+		if previous != nil {
+			previous[i] = now
+		}
 	}
-	w.frame = append(binary.AppendUvarint(append(w.frame, tagBytes), uint64(len(b))), b...)
-	w.previous[column] = span{len(w.frame) - len(b), len(w.frame)}
+	return out, nil
+}
+
+func appendBytes(out, b []byte, before span) ([]byte, span) {
+	if before.end > 0 && bytes.Equal(out[before.start:before.end], b) {
+		return append(out, tagRepeat), before
+	}
+	out = append(binary.AppendUvarint(append(out, tagBytes), uint64(len(b))), b...)
+	return out, span{len(out) - len(b), len(out)}
 }
 
 // Close writes the trailer. sign authenticates the file's digest; nil leaves the file unsigned.
 func (w *Writer) Close(sign func(digest []byte) []byte) error {
-	if err := w.flushRows(); err != nil {
+	if err := w.endTable(); err != nil {
 		return err
 	}
 	t := trailer{SHA256: w.digest.Sum(nil)}

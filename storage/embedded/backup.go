@@ -65,7 +65,7 @@ func (s *Store) Backup(ctx context.Context, w *backup.Writer) (err error) {
 		return classify(err)
 	}
 	defer func() { _ = tx.Rollback() }() // read-only
-	for _, table := range backup.Tables() {
+	for _, table := range w.Tables() {
 		if err := s.backupTable(ctx, tx, w, table); err != nil {
 			return fmt.Errorf("embedded: back up %s: %w", table, err)
 		}
@@ -150,7 +150,7 @@ func (s *Store) backupFileParts(w *backup.Writer, row []any) error {
 		if _, err := io.ReadFull(f, data); err != nil {
 			return fileError(err)
 		}
-		if err := w.WriteRow([]any{row[0], id, part, data}); err != nil {
+		if err := w.WriteRow([]any{row[0], id, part, data}); err != nil || w.HasBlob() {
 			return err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// disk tells how many bytes a folder's file system has left for us, and how many it has.
-func disk(dir string) (free, all int64) {
+// DiskSpace tells how many bytes a folder's file system has left for us, and how many it has.
+func DiskSpace(dir string) (free, all int64) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return math.MaxInt64, math.MaxInt64 // writing will tell

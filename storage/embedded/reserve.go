@@ -69,7 +69,7 @@ func openReserve(dir string, log *slog.Logger) *reserve {
 // Reserve gives the file that keeps room in a data folder for the time when the disk is
 // full, and how large it is.
 func Reserve(dir string) (path string, size int64) {
-	_, all := disk(dir)
+	_, all := DiskSpace(dir)
 	return filepath.Join(dir, "reserve"), min(max(all/reservePart, reserveMin), reserveMax) / pageSize * pageSize
 }
 
@@ -77,7 +77,7 @@ func (r *reserve) path() string { return filepath.Join(r.dir, "reserve") }
 
 // free is the room that is left on the disk.
 func (r *reserve) free() int64 {
-	free, _ := disk(r.dir)
+	free, _ := DiskSpace(r.dir)
 	return free
 }
 

@@ -66,7 +66,7 @@ func (s *Store) Backup(ctx context.Context, w *backup.Writer) error {
 	if err := checkKnownSchema(ctx, conn); err != nil {
 		return err
 	}
-	for _, table := range backup.Tables() {
+	for _, table := range w.Tables() {
 		if err := backupTable(ctx, conn.PgConn(), w, table); err != nil {
 			return fmt.Errorf("postgres: back up %s: %w", table, err)
 		}

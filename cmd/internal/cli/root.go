@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/connector"
 	"granary.dev/granary/cmd/internal/cli/doc"
+	"granary.dev/granary/cmd/internal/cli/doctor"
 	"granary.dev/granary/cmd/internal/cli/kb"
 	"granary.dev/granary/cmd/internal/cli/search"
 	"granary.dev/granary/cmd/internal/cli/tenant"
@@ -43,7 +44,7 @@ binary is both the server and its command-line client.`,
 		access.NewLoginCmd(a), access.NewLogoutCmd(a), access.NewWhoamiCmd(a), access.NewWorkspaceCmd(a),
 		access.NewKeyCmd(a), access.NewRoleCmd(a), access.NewRuleCmd(a), access.NewGroupCmd(a),
 		tenant.NewCmd(a), tenant.NewUsageCmd(a), webhook.NewCmd(a), audit.NewCmd(a), audit.NewReceiptCmd(a), audit.NewUserCmd(a),
-		cluster.NewCmd(a), backup.NewCmd(a), newMCPCmd(a), newReadyCmd(a), newVersionCmd(a),
+		cluster.NewCmd(a), backup.NewCmd(a), doctor.NewCmd(a), newMCPCmd(a), newReadyCmd(a), newVersionCmd(a),
 	)
 	root.AddCommand(a.Env.ExtraCommands...)
 	// These subcommands belong to another package than their parent.
@@ -84,7 +85,7 @@ func arrange(root *cobra.Command) {
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"}, {"Search:", "search ask feedback mcp"},
 		{"Authentication:", "login logout whoami"},
 		{"Tenant administration:", "tenant usage workspace role group rule key webhook audit receipt user"},
-		{"Server and cluster:", "serve ready cluster backup token cert master-key model"},
+		{"Server and cluster:", "serve ready doctor cluster backup token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, cmd := range root.Commands() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
 )
 
 const (
@@ -62,6 +64,17 @@ func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *
 		}
 	}()
 	return s
+}
+
+// WriteText writes the metrics as a scrape returns them.
+func (r *Registry) WriteText(w io.Writer) error {
+	families, _ := r.reg.Gather() // a scrape, too, leaves out those that fail
+	for _, family := range families {
+		if _, err := expfmt.MetricFamilyToText(w, family); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func say(w http.ResponseWriter, code int, status, reason string) {

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/s3"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/postgres"
@@ -29,6 +30,8 @@ type BackupConfig struct {
 	Every time.Duration `yaml:"every"`
 	// Keep is the number of backups to retain. Default 7.
 	Keep int `yaml:"keep"`
+	// Incremental backups write only what changed, and share the rest.
+	Incremental bool `yaml:"incremental"`
 }
 
 const (
@@ -39,8 +42,8 @@ const (
 func (c *Completed) checkBackup() error {
 	b := &c.Backup
 	b.Every, b.Keep = cmp.Or(b.Every, defaultBackupEvery), cmp.Or(b.Keep, defaultBackupKeep)
-	if b.Directory == "" && (b.Every != defaultBackupEvery || b.Keep != defaultBackupKeep) {
-		return configErrorf("backup: every and keep require backup.directory")
+	if b.Directory == "" && (b.Every != defaultBackupEvery || b.Keep != defaultBackupKeep || b.Incremental) {
+		return configErrorf("backup: every, keep and incremental require backup.directory")
 	}
 	if b.Every < time.Second || b.Keep < 1 {
 		return configErrorf("backup: every must be at least 1s, and keep at least 1")
@@ -61,7 +64,32 @@ type backups struct{ n *Node }
 const auditShipWait = 2 * time.Second
 
 // Backup implements gateway.Backups.
-func (b backups) Backup(ctx context.Context, to io.Writer) error {
+func (b backups) Backup(ctx context.Context, to io.Writer, ledger bool) error {
+	return b.write(ctx, func(h backup.Header) (*backup.Writer, error) {
+		h.Ledger = ledger
+		return backup.NewWriter(to, h)
+	})
+}
+
+// Run implements gateway.Backups.
+func (b backups) Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error) {
+	switch {
+	case b.n.schedule.Load() == nil:
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonBackupNotScheduled, "Node %s has no backup.directory. Set it, or use granary backup create.", b.n.cfg.Node)
+	case b.n.pause.isPaused():
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonBackupNotScheduled, "A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
+	}
+	result, err := b.n.schedule.Load().RunNow(ctx, full)
+	switch _, explained := errors.AsType[*kb.Error](err); {
+	case errors.Is(err, backup.ErrBusy):
+		err = kb.Errorf(kb.CodeAborted, kb.ReasonBackupRunning, "Another backup is being written. Retry when it has finished.")
+	case err != nil && !explained && ctx.Err() == nil:
+		err = kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "The backup failed: %v.", err)
+	}
+	return &v1.RunBackupResponse{Location: result.Path, SizeBytes: result.Bytes, WrittenBytes: result.Written}, err
+}
+
+func (b backups) write(ctx context.Context, start backup.StartFunc) error {
 	n := b.n
 	source, ok := n.bucket.store.Inner.(backupSource)
 	if !ok {
@@ -81,7 +109,7 @@ func (b backups) Backup(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	h.EstimatedBytes, h.Bucket = h.EstimatedBytes+objects.LiveBytes, objects.Live > 0
-	w, err := backup.NewWriter(to, h)
+	w, err := start(h)
 	if err == nil {
 		w.OpenPointer = func(part []byte) (io.ReadCloser, error) { return n.bucket.store.OpenPointer(ctx, part) }
 		err = source.Backup(ctx, w)
@@ -108,14 +136,6 @@ func (b backups) awaitAuditShipping(ctx context.Context) {
 	}
 }
 
-func (b backups) verify(ctx context.Context, from io.Reader) error {
-	r, err := backup.NewReader(from)
-	if err == nil {
-		_, err = backup.Verify(ctx, r, b.n.sealed.BackupKeyring())
-	}
-	return err
-}
-
 // startBackups starts the schedule. A paused copy writes no backups, because it may have the
 // original's directory and would evict its backups.
 func (n *Node) startBackups(context.Context) error {
@@ -134,8 +154,12 @@ func (n *Node) startBackups(context.Context) error {
 		}
 		to = backup.Bucket{Client: client, StoreID: n.sealed.ID()}
 	}
-	s := &backup.Schedule{Directory: to, Every: c.Every, Keep: c.Keep,
-		Write: backups{n}.Backup, Verify: backups{n}.verify, Paused: n.pause.isPaused, Logger: n.log}
+	s := &backup.Schedule{Directory: to, Every: c.Every, Keep: c.Keep, Incremental: c.Incremental,
+		Write: backups{n}.write, Keyring: func() backup.Keyring { return n.sealed.BackupKeyring() }, Paused: n.pause.isPaused, Logger: n.log}
+	if n.database != nil {
+		s.Lock = n.database.LockBackups
+	}
+	n.schedule.Store(s)
 	n.beside("backups", s.Run)
 	return n.metrics.Backups(c.Every, s.Status)
 }

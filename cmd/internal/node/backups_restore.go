@@ -3,12 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/hmac"
 	"errors"
 	"io"
 	"os"
+	"slices"
 
 	"granary.dev/granary/actors/restore"
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -27,20 +30,15 @@ func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.Restore
 		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonMasterKeyMissing,
 			"Restoring into another tenant gives it access to the data, so it requires the master key. Pass --master-key-file or --kms-uri.")
 	}
-	if err := os.MkdirAll(n.stagingDir(), 0o700); err != nil {
-		return nil, err
+	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
+	if err == nil && staged.isLedger {
+		err = backup.ErrLedger
 	}
-	dir, err := os.MkdirTemp(n.stagingDir(), "")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }() // the next start removes what is left
-	staged, models, err := b.stage(ctx, dir, spec, from)
+	defer staged.discard()
 	if err != nil {
 		return nil, restoreError(err)
 	}
-	defer func() { _ = staged.Close() }() // it is discarded
-	cfg := restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: spec.GetSourceTenant(), Models: models, BringBack: spec.GetBringBack(),
+	cfg := restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: spec.GetSourceTenant(), Models: staged.models, BringBack: spec.GetBringBack(),
 		DefaultTier: settings.Tier(n.cfg.Tier), AcceptsKey: func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) }}
 	var result *v1.RestoreBackupResponse
 	if source := spec.GetSourceKnowledgeBase(); source != "" {
@@ -51,32 +49,78 @@ func (b backups) Restore(ctx context.Context, h *nodev1.Header, spec *v1.Restore
 	return result, restoreError(err)
 }
 
-// stage loads a backup into dir and opens it. It also returns the embedding models that it uses.
-func (b backups) stage(ctx context.Context, dir string, spec *v1.RestoreBackupSpec, from io.Reader) (staged *sealed.Store, models []string, err error) {
+// Replay implements gateway.Backups.
+func (b backups) Replay(ctx context.Context, h *nodev1.Header, spec *v1.ReplayBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error) {
+	n := b.n
+	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
+	defer staged.discard()
+	if err != nil {
+		return nil, restoreError(err)
+	}
+	if !hmac.Equal(staged.SignBackup(nil), n.sealed.SignBackup(nil)) { // proves the same keys, which the public store ID does not
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonBackupInvalid, "The file is from another store. Replay a newer backup of the store that was restored.")
+	}
+	all := &v1.RestoreBackupResponse{}
+	for {
+		tenants, err := tenantList{n.store}.TenantIDs(ctx, h.GetTenant(), 256)
+		if err != nil || len(tenants) == 0 {
+			all.Withheld = slices.Compact(slices.Sorted(slices.Values(all.GetWithheld())))
+			return all, err
+		}
+		for _, id := range tenants {
+			h.Tenant = id
+			result := restore.Replay(ctx, restore.ReplayConfig{DryRun: spec.GetValidateOnly(), Conversations: n.store, ConversationPrefix: service.ConversationPrefixOf,
+				Config: restore.Config{From: staged, To: n.store, Asker: n.asker, Header: h, SourceTenant: id, BringBack: spec.GetBringBack(), DefaultTier: settings.Tier(n.cfg.Tier)}})
+			all.Withheld, all.Warnings = append(all.Withheld, result.GetWithheld()...), append(all.Warnings, result.GetWarnings()...)
+		}
+	}
+}
+
+// stagedBackup is an uploaded backup in a temporary store.
+type stagedBackup struct {
+	*sealed.Store
+	dir      string
+	models   []string // that have vectors in it
+	isLedger bool
+}
+
+// discard ignores errors, because the next start removes what is left.
+func (s stagedBackup) discard() {
+	if s.Store != nil {
+		_ = s.Close()
+	}
+	_ = os.RemoveAll(s.dir)
+}
+
+// stage loads and opens a backup. Discard the result even after an error.
+func (b backups) stage(ctx context.Context, masterKey string, from io.Reader) (s stagedBackup, err error) {
 	master := b.n.sealed.Master()
-	if key := spec.GetMasterKey(); key != "" {
-		if master, err = sealed.FixedMaster(sealed.Secret(key)); err != nil {
-			return nil, nil, err
+	if masterKey != "" {
+		if master, err = sealed.FixedMaster(sealed.Secret(masterKey)); err != nil {
+			return s, err
 		}
 	}
 	r, err := backup.NewReader(from)
-	if err == nil {
-		err = embedded.Restore(ctx, dir, r)
+	if err = cmp.Or(err, os.MkdirAll(b.n.stagingDir(), 0o700)); err != nil {
+		return s, err
+	}
+	if s.dir, err = os.MkdirTemp(b.n.stagingDir(), ""); err == nil {
+		s.isLedger, err = r.Header.Ledger, embedded.Restore(ctx, s.dir, r)
 	}
 	if err != nil {
-		return nil, nil, err
+		return s, err
 	}
-	inner, err := embedded.Open(ctx, embedded.Config{Dir: dir})
+	inner, err := embedded.Open(ctx, embedded.Config{Dir: s.dir})
 	if err != nil {
-		return nil, nil, err
+		return s, err
 	}
-	if models, err = inner.Models(ctx); err == nil {
-		staged, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true})
+	if s.models, err = inner.Models(ctx); err == nil {
+		s.Store, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true})
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, inner.Close())
+		err = errors.Join(err, inner.Close())
 	}
-	return staged, models, nil
+	return s, err
 }
 
 func restoreError(err error) error {

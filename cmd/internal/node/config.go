@@ -236,6 +236,7 @@ type Completed struct {
 
 // Doubles replace parts of a node in tests. No setting reaches them; zero values mean the real part.
 type Doubles struct {
+	Version       string               // that other nodes see, instead of the program's
 	Embedder      *embed.Builtin       // instead of the built-in model
 	Clock         func() time.Duration // that leases are measured by
 	RenewEvery    time.Duration        // instead of a sixth of the lease

@@ -203,8 +203,13 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"MoveSources": one(func(*matrix) proto.Message {
 		return &granaryv1.MoveSourcesRequest{Target: granaryv1.SourceLocation_SOURCE_LOCATION_DATABASE}
 	}),
-	"SweepBucket":  one(func(*matrix) proto.Message { return &granaryv1.SweepBucketRequest{} }),
-	"AdoptBucket":  one(func(*matrix) proto.Message { return &granaryv1.AdoptBucketRequest{} }),
+	"SweepBucket": one(func(*matrix) proto.Message { return &granaryv1.SweepBucketRequest{} }),
+	"AdoptBucket": one(func(*matrix) proto.Message { return &granaryv1.AdoptBucketRequest{} }),
+	"RunBackup":   one(func(*matrix) proto.Message { return &granaryv1.RunBackupRequest{} }),
+	"Diagnose":    one(func(*matrix) proto.Message { return &granaryv1.DiagnoseRequest{} }),
+	"GetDiagnosticFile": one(func(*matrix) proto.Message {
+		return &granaryv1.GetDiagnosticFileRequest{File: "build.txt"}
+	}),
 	"StreamBackup": one(func(*matrix) proto.Message { return &granaryv1.StreamBackupRequest{} }),
 	"RestoreBackup": one(func(*matrix) proto.Message { // an operator gets as far as MASTER_KEY_MISSING
 		return &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: &granaryv1.RestoreBackupSpec{SourceTenant: "acme", MasterKey: "none"}}}

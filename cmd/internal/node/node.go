@@ -48,6 +48,7 @@ import (
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/pipeline/site"
 	"granary.dev/granary/internal/tracing"
+	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/redis"
 	"granary.dev/granary/storage/sealed"
@@ -63,8 +64,9 @@ type Node struct {
 	sealed   *sealed.Store   // the store, as what encrypts
 	database *postgres.Store // what is below it, when it is shared
 	bucket   sourceBucket
-	full     func() bool           // the disk of the store is; nil when that is another machine's
-	shrink   func(context.Context) // empties the store's caches; nil likewise
+	schedule atomic.Pointer[backup.Schedule] // nil without backup.directory
+	full     func() bool                     // the disk of the store is; nil when that is another machine's
+	shrink   func(context.Context)           // empties the store's caches; nil likewise
 	cluster  *cluster.Node
 	grains   *actors.Grains
 	gateway  *gateway.Gateway
@@ -221,7 +223,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	}
 	n.cluster, err = cluster.New(cluster.Config{Name: n.cfg.Node, Logger: n.log, Shared: sharing, Tracer: n.tracer, DropCache: n.dropCache,
 		Kinds: n.kinds(), TrimAfter: n.cfg.Memory.TrimAfter, IdleTimeout: n.cfg.Memory.PassivateAfter,
-		DrainTimeout: grainsStop})
+		DrainTimeout: grainsStop, Diagnose: diagnostics{n}.serve})
 	if err != nil {
 		return err
 	}
@@ -310,10 +312,11 @@ func (n *Node) newParser() (*parser, error) {
 		return nil, err
 	}
 	n.push("parsers", func(context.Context) error { return pool.Close() })
-	recognizer, err := n.newRecognizer(pool)
+	recognizer, closeOCR, err := n.cfg.openRecognizer(pool)
 	if err != nil {
 		return nil, err
 	}
+	n.push("OCR", func(context.Context) error { closeOCR(); return nil })
 	return &parser{pool: pool, ocr: recognizer, dir: tmp}, nil
 }
 
@@ -357,7 +360,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 		MultiSearcher:    n.grains.MultiSearcher(),
 		CheckScopeFilter: checkScopeFilter, AccessTimeout: n.cfg.Doubles.AccessTimeout, Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
 		ConnectorTypes: (&sourcesync.Sources{Types: registry.Types()}).DescribeTypes(),
-		Audit:          n.audit, Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
+		Audit:          n.audit, Doctor: diagnostics{n}.service(), Trail: n.trail, Usage: n.usage, TrustedProxies: n.cfg.proxies,
 		Meters: meters{n.meters}, Observer: observers{n.metrics.Calls, n.work}, Tracer: n.tracer, Pages: n.startConsole(),
 		Version: version(), PublicURL: n.cfg.PublicURL, Issuers: issuers, Scopes: scopes, AllowedOrigins: n.cfg.AllowedOrigins, AllowLocalOrigins: n.cfg.Dev, Ready: n.ready, Writable: n.writable, Full: n.full})
 	if err != nil {

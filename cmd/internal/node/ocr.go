@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"regexp"
@@ -64,19 +63,18 @@ func (o OCRConfig) byService() bool {
 	return o.Provider == ocrService || o.Provider == ocrAuto && o.URL != ""
 }
 
-// newRecognizer returns what reads pictures; nil if nothing does.
-func (n *Node) newRecognizer(pool *sandbox.Pool) (parse.Recognizer, error) {
-	o := n.cfg.OCR
+// openRecognizer returns what reads pictures, or nil if nothing does, and a function that closes it.
+func (c *Completed) openRecognizer(pool *sandbox.Pool) (parse.Recognizer, func(), error) {
+	o := c.OCR
 	if o.byService() {
-		s := ocr.NewService(o.URL, service.Secret(n.cfg.ocrKey), o.Languages, o.PageTime)
-		n.push("OCR service", func(context.Context) error { s.Close(); return nil })
-		return s, nil
+		s := ocr.NewService(o.URL, service.Secret(c.ocrKey), o.Languages, o.PageTime)
+		return s, s.Close, nil
 	}
 	switch path, err := exec.LookPath("tesseract"); {
 	case err == nil && o.Provider != ocrNone:
-		return &ocr.Tesseract{Runner: pool, Path: path, DataDir: os.Getenv("TESSDATA_PREFIX"), Languages: o.Languages, PageTime: o.PageTime}, nil
+		return &ocr.Tesseract{Runner: pool, Path: path, DataDir: os.Getenv("TESSDATA_PREFIX"), Languages: o.Languages, PageTime: o.PageTime}, func() {}, nil
 	case o.Provider == ocrTesseract:
-		return nil, configErrorf("ocr.provider is tesseract, which is not installed (Debian: tesseract-ocr): %w", err)
+		return nil, nil, configErrorf("ocr.provider is tesseract, which is not installed (Debian: tesseract-ocr): %w", err)
 	}
-	return nil, nil
+	return nil, func() {}, nil
 }

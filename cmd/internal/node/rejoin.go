@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -18,6 +19,7 @@ import (
 
 // inheritance is what a node passes to the one that replaces it.
 type inheritance struct {
+	errors     *doctor.ErrorLog
 	clusterID  string
 	handover   *postgres.Handover // nil: the process has just started
 	member     cluster.Successor
@@ -46,9 +48,12 @@ func (n *Node) Rejoin(ctx context.Context) (*Node, error) {
 // so after any error: exiting would lose the revocations that it remembers.
 func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance) (*Node, error) {
 	defer func() { _ = from.port.Close() }() // nil, or a duplicate
+	if from.errors == nil {
+		from.errors = &doctor.ErrorLog{}
+	}
 	for {
 		level, _ := logLevel(cfg.LogLevel)
-		n := &Node{cfg: cfg, logs: logs, log: newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil), served: make(chan error, 1), inherited: from}
+		n := &Node{cfg: cfg, logs: logs, log: from.errors.Watch(newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil)), served: make(chan error, 1), inherited: from}
 		err := n.startParts(ctx)
 		switch {
 		case err == nil:

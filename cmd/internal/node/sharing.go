@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,7 +159,7 @@ func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 		return nil, nil
 	}
 	k := &n.cfg.Cluster
-	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: version(), Format: kb.FormatNewest,
+	out := &cluster.Shared{Store: n.database, Errors: grain.ErrorCodec{}, Listen: k.Actors, Zone: k.Zone, Version: cmp.Or(n.cfg.Doubles.Version, version()), Format: kb.FormatNewest,
 		Routes: !n.cfg.is(roleHost), Timing: n.cfg.timing(), Changed: waker.Kick, Describe: n.describe, TenantKind: grain.KindTenant,
 		Gossip: cluster.GossipConfig{Bind: k.Gossip}, Clock: n.cfg.Doubles.Clock, PeerTimeout: n.cfg.Doubles.PeerTimeout, Table: n.cfg.Doubles.Table}
 	before := n.inherited.member

@@ -37,6 +37,7 @@ type Clients struct {
 	Erasures   granaryv1connect.ErasureServiceClient
 	Cluster    granaryv1connect.ClusterServiceClient
 	Bucket     granaryv1connect.BucketServiceClient
+	Doctor     granaryv1connect.DoctorServiceClient
 	Backups    granaryv1connect.BackupServiceClient
 	Keys       granaryv1connect.EncryptionServiceClient
 	Admin      granaryv1connect.TenantAdminServiceClient // of all tenants, for operators
@@ -71,6 +72,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Erasures:   granaryv1connect.NewErasureServiceClient(client),
 		Cluster:    granaryv1connect.NewClusterServiceClient(client),
 		Bucket:     granaryv1connect.NewBucketServiceClient(client),
+		Doctor:     granaryv1connect.NewDoctorServiceClient(client),
 		Backups:    granaryv1connect.NewBackupServiceClient(client),
 		Keys:       granaryv1connect.NewEncryptionServiceClient(client),
 		Admin:      granaryv1connect.NewTenantAdminServiceClient(client),

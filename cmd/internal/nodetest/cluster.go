@@ -104,6 +104,9 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 // ctx is over.
 func (m *Member) Begin(ctx context.Context) error { return m.tryStart(ctx) }
 
+// PretendVersion sets the version that a node announces. Call it before [Member.Begin].
+func (m *Member) PretendVersion(version string) { m.doubles.Version = version }
+
 // Node gives the node of that name, or nil.
 func (c *Cluster) Node(name string) *Member {
 	for _, m := range c.Nodes {

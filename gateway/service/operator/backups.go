@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"sync"
+	"time"
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
@@ -17,8 +19,12 @@ import (
 
 // Backups backs up the store, and restores parts of a backup into it.
 type Backups interface {
-	// Backup writes a backup of the whole store.
-	Backup(ctx context.Context, to io.Writer) error
+	// Backup writes a backup of the whole store, or only its ledger.
+	Backup(ctx context.Context, to io.Writer, ledger bool) error
+	// Run writes the next scheduled backup now.
+	Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error)
+	// Replay repeats the erasures and revocations of a newer backup. h is the operator's header, without a tenant.
+	Replay(ctx context.Context, h *nodev1.Header, spec *v1.ReplayBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error)
 	// Restore restores what spec names. h is the operator's header for the target tenant.
 	Restore(ctx context.Context, h *nodev1.Header, spec *v1.RestoreBackupSpec, from io.Reader) (*v1.RestoreBackupResponse, error)
 }
@@ -34,14 +40,42 @@ func (s backups) check() error {
 }
 
 // StreamBackup implements the service.
-func (s backups) StreamBackup(ctx context.Context, _ *v1.StreamBackupRequest, stream granaryv1connect.BackupServiceStreamBackupServerStream) error {
+func (s backups) StreamBackup(ctx context.Context, req *v1.StreamBackupRequest, stream granaryv1connect.BackupServiceStreamBackupServerStream) error {
 	if err := s.check(); err != nil {
 		return err
 	}
 	rpc.ConnectionOf(ctx).Streaming()
 	return s.cfg.Backups.Backup(ctx, rpc.Sender(func(data []byte) error {
 		return rpc.ConnectionOf(ctx).Send(func() error { return stream.Send(&v1.StreamBackupResponse{Data: data}) })
-	}))
+	}), req.GetLedger())
+}
+
+// RunBackup implements the service.
+func (s backups) RunBackup(ctx context.Context, req *v1.RunBackupRequest, stream granaryv1connect.BackupServiceRunBackupServerStream) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	s.record(ctx, slog.Bool("full", req.GetFull()))
+	return streamProgress(ctx, stream.Send, func(ctx context.Context, report func(*v1.RunBackupResponse)) error {
+		ended := make(chan struct{})
+		var keepAlive sync.WaitGroup
+		keepAlive.Go(func() { // proxies close a silent stream
+			for {
+				select {
+				case <-ended:
+					return
+				case <-time.After(progressInterval):
+					report(&v1.RunBackupResponse{})
+				}
+			}
+		})
+		result, err := s.cfg.Backups.Run(ctx, req.GetFull())
+		close(ended)
+		if keepAlive.Wait(); err == nil {
+			report(result)
+		}
+		return err
+	})
 }
 
 // RestoreBackup implements the service.
@@ -53,7 +87,7 @@ func (s backups) RestoreBackup(ctx context.Context, stream granaryv1connect.Back
 	}
 	spec := first.GetSpec()
 	switch {
-	case spec == nil:
+	case spec == nil && first.GetReplay() == nil:
 		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of a restore must be a spec, not data.")
 	case spec.GetKnowledgeBase() != "" && spec.GetSourceKnowledgeBase() == "":
 		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec.knowledge_base", "knowledge_base requires source_knowledge_base.")
@@ -62,15 +96,24 @@ func (s backups) RestoreBackup(ctx context.Context, stream granaryv1connect.Back
 	if err = cmp.Or(err, s.check()); err != nil {
 		return nil, err
 	}
+	if replay := first.GetReplay(); replay != nil {
+		s.record(ctx, slog.Bool("replay", true), slog.Bool("validate_only", replay.GetValidateOnly()))
+		return s.cfg.Backups.Replay(ctx, h, replay, receiveBackup(ctx, stream))
+	}
 	s.record(ctx, slog.String("restored_tenant", h.GetTenant()), slog.String("knowledge_base", cmp.Or(spec.GetKnowledgeBase(), spec.GetSourceKnowledgeBase())))
-	return s.cfg.Backups.Restore(ctx, h, spec, &rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
+	return s.cfg.Backups.Restore(ctx, h, spec, receiveBackup(ctx, stream))
+}
+
+// receiveBackup reads the messages that follow the spec.
+func receiveBackup(ctx context.Context, stream granaryv1connect.BackupServiceRestoreBackupServerStream) io.Reader {
+	return &rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
 		msg, err := stream.Receive()
 		switch {
 		case errors.Is(err, io.EOF):
 			rpc.ConnectionOf(ctx).Streaming() // the restore itself may take long
-		case msg.GetSpec() != nil:
+		case msg.GetSpec() != nil || msg.GetReplay() != nil:
 			err = rpc.Invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of a restore can be a spec.")
 		}
 		return msg.GetData(), err
-	}})
+	}}
 }

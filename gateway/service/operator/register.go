@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"cmp"
+
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/caller"
@@ -16,6 +18,7 @@ type Config struct {
 	Keys       Keys
 	Backups    Backups
 	Bucket     Bucket
+	Doctor     Doctor
 	Tenants    TenantDirectory
 	Usage      Usage
 	KeyPepper  caller.Secret
@@ -34,5 +37,6 @@ func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	granaryv1connect.RegisterEncryptionServiceHandler(s, encryption{o})
 	granaryv1connect.RegisterBucketServiceHandler(s, bucket{o})
 	granaryv1connect.RegisterBackupServiceHandler(s, backups{o})
+	granaryv1connect.RegisterDoctorServiceHandler(s, cmp.Or[Doctor](cfg.Doctor, granaryv1connect.UnimplementedDoctorServiceHandler{}))
 	granaryv1connect.RegisterTenantAdminServiceHandler(s, tenantAdmin{o})
 }

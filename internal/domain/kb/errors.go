@@ -35,6 +35,8 @@ const (
 	ReasonReceiptNotFound       = "RECEIPT_NOT_FOUND"
 	ReasonFileNotFound          = "FILE_NOT_FOUND"
 	ReasonArchiveInvalid        = "ARCHIVE_INVALID"
+	ReasonBackupNotScheduled    = "BACKUP_NOT_SCHEDULED"
+	ReasonBackupRunning         = "BACKUP_RUNNING"
 	ReasonBackupInvalid         = "BACKUP_INVALID"
 	ReasonDocumentDuplicate     = "DOCUMENT_DUPLICATE"
 	ReasonDocumentState         = "DOCUMENT_STATE"

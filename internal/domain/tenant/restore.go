@@ -58,11 +58,7 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 		return !slices.ContainsFunc(present.keys, func(p APIKey) bool { return p.ID == k.ID }) && withhold("apiKeys/"+k.ID)
 	})
 	t.bindings = slices.DeleteFunc(t.bindings, func(b Binding) bool {
-		isKept := slices.ContainsFunc(present.Bindings(b.Subject), func(p Binding) bool {
-			return p.Group == b.Group && p.Grant.Workspace == b.Grant.Workspace && p.Grant.KnowledgeBase == b.Grant.KnowledgeBase &&
-				p.Grant.Role.Covers(b.Grant.Role) && (p.Grant.seesAll() || !b.Grant.seesAll())
-		})
-		return !isKept && withhold("roles/"+b.Subject)
+		return len(present.reduce(b)) > 0 && withhold("roles/"+b.Subject)
 	})
 	for id, before := range t.groups.members {
 		if now := present.groups.members[id]; !slices.Equal(before, now) && withhold("groups/"+id) {

@@ -26,7 +26,7 @@ func newReceiptReplayCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Repeat the erasures in a list of receipts, after a restore",
 		Long: `FILE is the output of "granary receipt list --json", saved before the restore. The command finds the
 documents, files, knowledge bases and end users in it that exist again, and with --yes erases them.
-It keeps what was created after its receipt. It cannot repeat revocations.`,
+It keeps what was created after its receipt. For revocations too, see "granary backup replay".`,
 		Example: "  granary receipt replay receipts.json --yes",
 		Args:    cmdutil.ExactArgs("FILE"),
 	}

@@ -27,19 +27,20 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 	cmd := cmdutil.Group(&cobra.Command{
 		Use:   "backup",
 		Short: "Back up, restore and migrate a server (operator)",
-		Long: `A backup is one file with everything that a server or cluster stores. Its format is the same for the
+		Long: `A backup has everything that a server or cluster stores. Its format is the same for the
 embedded store and PostgreSQL, so a restore also migrates between them. Tenant content stays
 encrypted: keep the master key, and store it apart from the backups.`,
 		Example: `  granary backup create granary.backup
   granary backup verify granary.backup
   granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary`,
 	})
-	cmd.AddCommand(newCreateCmd(a), newVerifyCmd(a), newRestoreCmd(a))
+	cmd.AddCommand(newCreateCmd(a), newRunCmd(a), newVerifyCmd(a), newRestoreCmd(a), newReplayCmd(a))
 	return cmd
 }
 
 func newCreateCmd(a *cmdutil.App) *cobra.Command {
-	return a.WithCredentialFlags(&cobra.Command{
+	req := &granaryv1.StreamBackupRequest{}
+	cmd := a.WithCredentialFlags(&cobra.Command{
 		Use:   "create FILE",
 		Short: "Back up a running server or cluster",
 		Long: `Writes a consistent snapshot with every write that was acknowledged before the command started.
@@ -50,7 +51,7 @@ checksums match. Use - for standard output. Requires an operator token.` + bucke
 		RunE: a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 			var summary *backup.Summary
 			download := func(to io.Writer) (err error) {
-				summary, err = downloadBackup(ctx, s, out, to)
+				summary, err = downloadBackup(ctx, s, out, req, to)
 				return backupFailure(err)
 			}
 			file, err := locateBackup(a.Env, args[0])
@@ -72,13 +73,15 @@ checksums match. Use - for standard output. Requires an operator token.` + bucke
 			return printBackupSummary(out, summary, "the backup is complete")
 		}),
 	}, cmdutil.OperatorCredential())
+	cmd.Flags().BoolVar(&req.Ledger, "ledger", false, "write only the journals and receipts, for granary backup replay")
+	return cmd
 }
 
 // downloadBackup verifies a backup while it writes it.
-func downloadBackup(ctx context.Context, s *cmdutil.Session, out *output.Printer, to io.Writer) (*backup.Summary, error) {
+func downloadBackup(ctx context.Context, s *cmdutil.Session, out *output.Printer, req *granaryv1.StreamBackupRequest, to io.Writer) (*backup.Summary, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := s.Backups.StreamBackup(ctx, &granaryv1.StreamBackupRequest{})
+	stream, err := s.Backups.StreamBackup(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -153,8 +156,8 @@ checks that the key fits and that nobody has altered the file deliberately. Use 
 }
 
 func verifyFile(ctx context.Context, out *output.Printer, file backupLocation, keys *sealed.BackupKeyring) (summary *backup.Summary, err error) {
-	err = file.read(ctx, out, "verifying", func(in io.Reader) error {
-		summary, err = verifyStream(ctx, in, keys)
+	err = file.read(ctx, out, "verifying", func(r *backup.Reader) error {
+		summary, err = verify(ctx, r, keys)
 		return err
 	})
 	return summary, err
@@ -162,10 +165,14 @@ func verifyFile(ctx context.Context, out *output.Printer, file backupLocation, k
 
 func verifyStream(ctx context.Context, in io.Reader, keys *sealed.BackupKeyring) (*backup.Summary, error) {
 	r, err := backup.NewReader(in)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case keys == nil:
+	}
+	return verify(ctx, r, keys)
+}
+
+func verify(ctx context.Context, r *backup.Reader, keys *sealed.BackupKeyring) (*backup.Summary, error) {
+	if keys == nil {
 		return backup.Verify(ctx, r, nil)
 	}
 	return backup.Verify(ctx, r, keys)
@@ -211,6 +218,9 @@ func printBackupSummary(o *output.Printer, s *backup.Summary, verdict string) er
 	if len(rows) > 0 {
 		o.Table([]string{"TENANT", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES", "AUDIT", "RECEIPTS", "KNOWLEDGE BASES"}, rows)
 		o.Printf("\n")
+	}
+	if s.Ledger {
+		verdict = strings.Replace(verdict, "backup", "ledger", 1) + "; it has no documents, and cannot be restored"
 	}
 	o.Printf("%s\n", verdict)
 	return nil

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
@@ -59,8 +60,10 @@ func (l backupLocation) write(ctx context.Context, write func(io.Writer) error) 
 }
 
 // read calls read with the backup's contents, and shows the progress.
-func (l backupLocation) read(ctx context.Context, out *output.Printer, label string, read func(io.Reader) error) error {
+func (l backupLocation) read(ctx context.Context, out *output.Printer, label string, read func(*backup.Reader) error) error {
+	var folder backup.Folder = backup.Directory{Path: filepath.Dir(l.name)}
 	if l.bucket != nil {
+		folder = backup.Bucket{Client: l.bucket}
 		defer l.bucket.Close()
 	}
 	body, size, err := l.open(ctx)
@@ -70,7 +73,33 @@ func (l backupLocation) read(ctx context.Context, out *output.Printer, label str
 	defer func() { _ = body.Close() }() // read-only
 	bar := out.NewByteBar(label, size, body)
 	defer bar.Close()
-	return read(bar)
+	r, err := backup.NewReader(bar)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if r.UseFolder(ctx, countedFolder{folder, bar}); r.Header.Incremental {
+		bar.Total = r.Header.EstimatedBytes
+	}
+	return read(r)
+}
+
+// countedFolder adds the packs of an incremental backup to a progress bar.
+type countedFolder struct {
+	backup.Folder
+	bar *output.ByteBar
+}
+
+// Open implements backup.Folder.
+func (f countedFolder) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	body, err := f.Folder.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{io.TeeReader(body, f.bar), body}, nil
 }
 
 func (l backupLocation) open(ctx context.Context) (io.ReadCloser, int64, error) {

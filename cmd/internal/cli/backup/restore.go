@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -79,7 +78,7 @@ the master key only for another target tenant, or if the server does not have it
 overwritten: if the name is in use, choose another with --as.
 
 A running server keeps erased and revoked what it has erased and revoked since the backup, and the
-restore lists it. A full restore cannot know these changes, and undoes them.` + bucketHelp,
+restore lists it. A full restore undoes these changes until you run "granary backup replay".` + bucketHelp,
 		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
   granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
   granary backup restore granary.backup --tenant acme
@@ -95,18 +94,12 @@ restore lists it. A full restore cannot know these changes, and undoes them.` + 
 	f.StringArrayVar(&o.bringBack, "bring-back", nil, "restore this `item` although it was erased or revoked since the backup, or * for all; repeatable")
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if o.file, err = locateBackup(a.Env, args[0]); err != nil {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := o.open(a.Env, args[0]); err != nil {
 			return err
 		}
 		if data.Changed {
 			o.data = a.Flags.DataDir
-		}
-		if info, err := os.Stat(args[0]); args[0] == "-" || err == nil && !info.Mode().IsRegular() {
-			return cmdutil.Usagef("FILE must be a regular file, because it is read twice")
-		}
-		if o.keys, err = o.key.keyring(a.Env); err != nil {
-			return backupFailure(err)
 		}
 		if o.tenant == "" && o.kb == "" {
 			return a.RunLocal(func(ctx context.Context, out *output.Printer, _ []string) error {
@@ -118,6 +111,18 @@ restore lists it. A full restore cannot know these changes, and undoes them.` + 
 		})(cmd, args)
 	}
 	return cmd
+}
+
+// open locates the backup and reads the master key.
+func (o *restoreOptions) open(env cmdutil.Env, name string) (err error) {
+	if o.file, err = locateBackup(env, name); err != nil {
+		return err
+	}
+	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() {
+		return cmdutil.Usagef("FILE must be a regular file, because it is read twice")
+	}
+	o.keys, err = o.key.keyring(env)
+	return backupFailure(err)
 }
 
 func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
@@ -156,10 +161,9 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 	if err != nil {
 		return err
 	}
-	err = o.file.read(ctx, out, "restoring", func(in io.Reader) error {
-		r, err := backup.NewReader(in)
-		if err != nil {
-			return err
+	err = o.file.read(ctx, out, "restoring", func(r *backup.Reader) error {
+		if summary.Ledger {
+			return backup.ErrLedger
 		}
 		if r.Expect(summary); o.data != "" {
 			return embedded.Restore(ctx, o.data, r)
@@ -188,8 +192,11 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 	default:
 		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
-	out.Notef("the backup does not know what was erased or revoked after it; repeat those revocations before you admit clients, and the erasures with: granary receipt replay")
+	out.Notef("the backup does not know what was erased or revoked after it; before you admit clients, repeat that by hand, or from a newer backup or ledger with: granary backup replay FILE")
 	out.Notef("webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume")
+	if summary.Incremental {
+		out.Notef("incremental backups have no search indexes; each knowledge base rebuilds its index on first use")
+	}
 	if summary.Bucket {
 		out.Notef("all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket")
 	}

@@ -31,13 +31,15 @@ func restorePart(ctx context.Context, s *cmdutil.Session, out *output.Printer, o
 	if err != nil {
 		return err
 	}
+	var rewrap backup.Rewrap
+	if spec.MasterKey, rewrap, err = oneTimeKey(ctx, o.keys); err != nil {
+		return err
+	}
 	var res *granaryv1.RestoreBackupResponse
-	err = o.file.read(ctx, out, "uploading", func(in io.Reader) error {
-		r, err := backup.NewReader(in)
-		if err == nil {
-			r.Expect(summary)
-			res, err = uploadBackup(ctx, s, spec, r, o.keys)
-		}
+	err = o.file.read(ctx, out, "uploading", func(r *backup.Reader) (err error) {
+		r.Expect(summary)
+		res, err = upload(ctx, s, &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: spec}},
+			func(w io.Writer) error { return backup.ExtractTenant(w, r, spec.GetSourceTenant(), rewrap) })
 		return err
 	})
 	return out.Show(res, err, func() { printRestoredPart(out, res, o.kb == "") })
@@ -74,23 +76,22 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 	return spec, nil
 }
 
-// uploadBackup sends one tenant's part of a backup. With keys, it rewraps that part's keys with a
-// one-time key, so that the master key never leaves this machine.
-func uploadBackup(ctx context.Context, s *cmdutil.Session, spec *granaryv1.RestoreBackupSpec, r *backup.Reader, keys *sealed.BackupKeyring,
-) (*granaryv1.RestoreBackupResponse, error) {
-	var rewrap func(journal.KeyRecord) (journal.KeyRecord, error)
-	if keys != nil {
-		text, err := sealed.NewMasterKey()
-		if err != nil {
-			return nil, err
-		}
-		oneTime, err := sealed.FixedMaster(text)
-		if err != nil {
-			return nil, err
-		}
-		spec.MasterKey = string(text)
-		rewrap = func(record journal.KeyRecord) (journal.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }
+// oneTimeKey returns a new master key and a function that rewraps a backup's keys with it, so that the real master key
+// never leaves this machine. Without keys, it returns neither.
+func oneTimeKey(ctx context.Context, keys *sealed.BackupKeyring) (string, backup.Rewrap, error) {
+	if keys == nil {
+		return "", nil, nil
 	}
+	text, err := sealed.NewMasterKey()
+	if err != nil {
+		return "", nil, err
+	}
+	oneTime, err := sealed.FixedMaster(text)
+	return string(text), func(record journal.KeyRecord) (journal.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }, err
+}
+
+// upload sends the first message, and then the part of a backup that extract writes.
+func upload(ctx context.Context, s *cmdutil.Session, first *granaryv1.RestoreBackupRequest, extract func(io.Writer) error) (*granaryv1.RestoreBackupResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := s.Backups.RestoreBackup(ctx)
@@ -100,8 +101,8 @@ func uploadBackup(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Resto
 	send := func(data []byte) error {
 		return stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Data{Data: data}})
 	}
-	if stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: spec}}) == nil {
-		if err := backup.ExtractTenant(messageWriter(send), r, spec.GetSourceTenant(), rewrap); err != nil && !errors.Is(err, errStreamClosed) {
+	if stream.Send(first) == nil {
+		if err := extract(messageWriter(send)); err != nil && !errors.Is(err, errStreamClosed) {
 			return nil, err
 		}
 	}

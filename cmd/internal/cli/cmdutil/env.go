@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Where a client looks when it is told nothing else.
@@ -46,6 +48,8 @@ type Env struct {
 	Sleep func(ctx context.Context, d time.Duration) error
 	// ExtraCommands stand beside the client commands, for example serve.
 	ExtraCommands []*cobra.Command
+	// CheckConfig checks a server's configuration file, and returns the files of its support bundle by name.
+	CheckConfig func(ctx context.Context, file string) ([]*granaryv1.Finding, map[string][]byte)
 
 	CompletionTimeout time.Duration // overrides the default, for tests
 }

@@ -57,6 +57,7 @@ type Session struct {
 	Webhooks   granaryv1connect.WebhookServiceClient
 	Backups    granaryv1connect.BackupServiceClient
 	Bucket     granaryv1connect.BucketServiceClient
+	Doctor     granaryv1connect.DoctorServiceClient
 }
 
 // Connect prepares a session; nothing is sent yet.
@@ -116,6 +117,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		Groups:     granaryv1connect.NewGroupServiceClient(client),
 		Admin:      granaryv1connect.NewTenantAdminServiceClient(client),
 		Bucket:     granaryv1connect.NewBucketServiceClient(client),
+		Doctor:     granaryv1connect.NewDoctorServiceClient(client),
 		Backups:    granaryv1connect.NewBackupServiceClient(client),
 		Webhooks:   granaryv1connect.NewWebhookServiceClient(client),
 	}, nil

@@ -24,7 +24,13 @@ func (o *Printer) NewByteBar(label string, total int64, in io.Reader) *ByteBar {
 // Read implements io.Reader.
 func (b *ByteBar) Read(p []byte) (int, error) {
 	n, err := b.in.Read(p)
-	b.done += int64(n)
+	_, _ = b.Write(p[:n]) // never fails
+	return n, err
+}
+
+// Write counts bytes that were read elsewhere.
+func (b *ByteBar) Write(p []byte) (int, error) {
+	b.done += int64(len(p))
 	if b.out.ErrTTY && b.Total > 0 && time.Since(b.drawn) >= RedrawInterval {
 		b.drawn = time.Now()
 		percent := min(99, 100*b.done/b.Total)
@@ -32,7 +38,7 @@ func (b *ByteBar) Read(p []byte) (int, error) {
 		_, _ = fmt.Fprintf(b.out.Err, "\r\x1b[K%s [%s%s] %d%%  %.1f MB", b.label, strings.Repeat("█", full), strings.Repeat("░", BarColumns-full),
 			percent, float64(b.done)/1e6)
 	}
-	return n, err
+	return len(p), nil
 }
 
 // Close removes the bar.

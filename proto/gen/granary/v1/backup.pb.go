@@ -22,15 +22,126 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RunBackupRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Copy everything again, even if backups are incremental.
+	Full          bool `protobuf:"varint,1,opt,name=full,proto3" json:"full,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunBackupRequest) Reset() {
+	*x = RunBackupRequest{}
+	mi := &file_granary_v1_backup_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunBackupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunBackupRequest) ProtoMessage() {}
+
+func (x *RunBackupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_backup_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunBackupRequest.ProtoReflect.Descriptor instead.
+func (*RunBackupRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RunBackupRequest) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+type RunBackupResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The backup's path on the node, or its s3:// URL.
+	Location string `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
+	// Size of the backup's data, including what it shares with other backups.
+	SizeBytes int64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// Size of the files that this backup added.
+	WrittenBytes  int64 `protobuf:"varint,3,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunBackupResponse) Reset() {
+	*x = RunBackupResponse{}
+	mi := &file_granary_v1_backup_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunBackupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunBackupResponse) ProtoMessage() {}
+
+func (x *RunBackupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_backup_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunBackupResponse.ProtoReflect.Descriptor instead.
+func (*RunBackupResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RunBackupResponse) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *RunBackupResponse) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *RunBackupResponse) GetWrittenBytes() int64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
 type StreamBackupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Stream only the keys, journals and erasure receipts. Such a ledger can be replayed after a full
+	// restore, but not restored.
+	Ledger        bool `protobuf:"varint,1,opt,name=ledger,proto3" json:"ledger,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StreamBackupRequest) Reset() {
 	*x = StreamBackupRequest{}
-	mi := &file_granary_v1_backup_proto_msgTypes[0]
+	mi := &file_granary_v1_backup_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -42,7 +153,7 @@ func (x *StreamBackupRequest) String() string {
 func (*StreamBackupRequest) ProtoMessage() {}
 
 func (x *StreamBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_backup_proto_msgTypes[0]
+	mi := &file_granary_v1_backup_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -55,7 +166,14 @@ func (x *StreamBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamBackupRequest.ProtoReflect.Descriptor instead.
 func (*StreamBackupRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_backup_proto_rawDescGZIP(), []int{0}
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StreamBackupRequest) GetLedger() bool {
+	if x != nil {
+		return x.Ledger
+	}
+	return false
 }
 
 type StreamBackupResponse struct {
@@ -68,7 +186,7 @@ type StreamBackupResponse struct {
 
 func (x *StreamBackupResponse) Reset() {
 	*x = StreamBackupResponse{}
-	mi := &file_granary_v1_backup_proto_msgTypes[1]
+	mi := &file_granary_v1_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -80,7 +198,7 @@ func (x *StreamBackupResponse) String() string {
 func (*StreamBackupResponse) ProtoMessage() {}
 
 func (x *StreamBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_backup_proto_msgTypes[1]
+	mi := &file_granary_v1_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -93,7 +211,7 @@ func (x *StreamBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamBackupResponse.ProtoReflect.Descriptor instead.
 func (*StreamBackupResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_backup_proto_rawDescGZIP(), []int{1}
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StreamBackupResponse) GetData() []byte {
@@ -127,7 +245,7 @@ type RestoreBackupSpec struct {
 
 func (x *RestoreBackupSpec) Reset() {
 	*x = RestoreBackupSpec{}
-	mi := &file_granary_v1_backup_proto_msgTypes[2]
+	mi := &file_granary_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -139,7 +257,7 @@ func (x *RestoreBackupSpec) String() string {
 func (*RestoreBackupSpec) ProtoMessage() {}
 
 func (x *RestoreBackupSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_backup_proto_msgTypes[2]
+	mi := &file_granary_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -152,7 +270,7 @@ func (x *RestoreBackupSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBackupSpec.ProtoReflect.Descriptor instead.
 func (*RestoreBackupSpec) Descriptor() ([]byte, []int) {
-	return file_granary_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RestoreBackupSpec) GetSourceTenant() string {
@@ -197,11 +315,76 @@ func (x *RestoreBackupSpec) GetBringBack() []string {
 	return nil
 }
 
+// Repeats, after a full restore, the erasures and revocations that a newer backup or ledger records.
+type ReplayBackupSpec struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in RestoreBackupSpec.
+	MasterKey string `protobuf:"bytes,1,opt,name=master_key,json=masterKey,proto3" json:"master_key,omitempty"`
+	// Items to leave as they are, named as in RestoreBackupResponse.withheld.
+	BringBack []string `protobuf:"bytes,2,rep,name=bring_back,json=bringBack,proto3" json:"bring_back,omitempty"`
+	// List the items, and change nothing.
+	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayBackupSpec) Reset() {
+	*x = ReplayBackupSpec{}
+	mi := &file_granary_v1_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayBackupSpec) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayBackupSpec) ProtoMessage() {}
+
+func (x *ReplayBackupSpec) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayBackupSpec.ProtoReflect.Descriptor instead.
+func (*ReplayBackupSpec) Descriptor() ([]byte, []int) {
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ReplayBackupSpec) GetMasterKey() string {
+	if x != nil {
+		return x.MasterKey
+	}
+	return ""
+}
+
+func (x *ReplayBackupSpec) GetBringBack() []string {
+	if x != nil {
+		return x.BringBack
+	}
+	return nil
+}
+
+func (x *ReplayBackupSpec) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
 type RestoreBackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Part:
 	//
 	//	*RestoreBackupRequest_Spec
+	//	*RestoreBackupRequest_Replay
 	//	*RestoreBackupRequest_Data
 	Part          isRestoreBackupRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
@@ -210,7 +393,7 @@ type RestoreBackupRequest struct {
 
 func (x *RestoreBackupRequest) Reset() {
 	*x = RestoreBackupRequest{}
-	mi := &file_granary_v1_backup_proto_msgTypes[3]
+	mi := &file_granary_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -222,7 +405,7 @@ func (x *RestoreBackupRequest) String() string {
 func (*RestoreBackupRequest) ProtoMessage() {}
 
 func (x *RestoreBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_backup_proto_msgTypes[3]
+	mi := &file_granary_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -235,7 +418,7 @@ func (x *RestoreBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBackupRequest.ProtoReflect.Descriptor instead.
 func (*RestoreBackupRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RestoreBackupRequest) GetPart() isRestoreBackupRequest_Part {
@@ -249,6 +432,15 @@ func (x *RestoreBackupRequest) GetSpec() *RestoreBackupSpec {
 	if x != nil {
 		if x, ok := x.Part.(*RestoreBackupRequest_Spec); ok {
 			return x.Spec
+		}
+	}
+	return nil
+}
+
+func (x *RestoreBackupRequest) GetReplay() *ReplayBackupSpec {
+	if x != nil {
+		if x, ok := x.Part.(*RestoreBackupRequest_Replay); ok {
+			return x.Replay
 		}
 	}
 	return nil
@@ -272,12 +464,19 @@ type RestoreBackupRequest_Spec struct {
 	Spec *RestoreBackupSpec `protobuf:"bytes,1,opt,name=spec,proto3,oneof"`
 }
 
+type RestoreBackupRequest_Replay struct {
+	// Sent in the first message, instead of spec.
+	Replay *ReplayBackupSpec `protobuf:"bytes,3,opt,name=replay,proto3,oneof"`
+}
+
 type RestoreBackupRequest_Data struct {
 	// The backup, sent in all other messages.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3,oneof"`
 }
 
 func (*RestoreBackupRequest_Spec) isRestoreBackupRequest_Part() {}
+
+func (*RestoreBackupRequest_Replay) isRestoreBackupRequest_Part() {}
 
 func (*RestoreBackupRequest_Data) isRestoreBackupRequest_Part() {}
 
@@ -296,7 +495,7 @@ type RestoredKnowledgeBase struct {
 
 func (x *RestoredKnowledgeBase) Reset() {
 	*x = RestoredKnowledgeBase{}
-	mi := &file_granary_v1_backup_proto_msgTypes[4]
+	mi := &file_granary_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +507,7 @@ func (x *RestoredKnowledgeBase) String() string {
 func (*RestoredKnowledgeBase) ProtoMessage() {}
 
 func (x *RestoredKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_backup_proto_msgTypes[4]
+	mi := &file_granary_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +520,7 @@ func (x *RestoredKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RestoredKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RestoredKnowledgeBase) GetName() string {
@@ -355,7 +554,7 @@ type RestoreBackupResponse struct {
 	// What the backup has and the restore left out, because it was erased or revoked since. Each is
 	// knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
 	// files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
-	// the backup.
+	// the backup. A replay lists what it erased or revoked, and starts each name with tenants/{tenant}.
 	Withheld      []string `protobuf:"bytes,4,rep,name=withheld,proto3" json:"withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -363,7 +562,7 @@ type RestoreBackupResponse struct {
 
 func (x *RestoreBackupResponse) Reset() {
 	*x = RestoreBackupResponse{}
-	mi := &file_granary_v1_backup_proto_msgTypes[5]
+	mi := &file_granary_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -375,7 +574,7 @@ func (x *RestoreBackupResponse) String() string {
 func (*RestoreBackupResponse) ProtoMessage() {}
 
 func (x *RestoreBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_backup_proto_msgTypes[5]
+	mi := &file_granary_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -388,7 +587,7 @@ func (x *RestoreBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreBackupResponse.ProtoReflect.Descriptor instead.
 func (*RestoreBackupResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RestoreBackupResponse) GetTenant() string {
@@ -424,8 +623,16 @@ var File_granary_v1_backup_proto protoreflect.FileDescriptor
 const file_granary_v1_backup_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/backup.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgranary/v1/permission.proto\"\x15\n" +
-	"\x13StreamBackupRequest\"*\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgranary/v1/permission.proto\"&\n" +
+	"\x10RunBackupRequest\x12\x12\n" +
+	"\x04full\x18\x01 \x01(\bR\x04full\"s\n" +
+	"\x11RunBackupResponse\x12\x1a\n" +
+	"\blocation\x18\x01 \x01(\tR\blocation\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\x12#\n" +
+	"\rwritten_bytes\x18\x03 \x01(\x03R\fwrittenBytes\"-\n" +
+	"\x13StreamBackupRequest\x12\x16\n" +
+	"\x06ledger\x18\x01 \x01(\bR\x06ledger\"*\n" +
 	"\x14StreamBackupResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\xb8\x03\n" +
 	"\x11RestoreBackupSpec\x12O\n" +
@@ -437,9 +644,17 @@ const file_granary_v1_backup_proto_rawDesc = "" +
 	"master_key\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\tmasterKey\x12/\n" +
 	"\n" +
 	"bring_back\x18\x06 \x03(\tB\x10\xbaH\r\x92\x01\n" +
-	"\x10\xe8\a\"\x05r\x03\x18\x80\x04R\tbringBack\"{\n" +
+	"\x10\xe8\a\"\x05r\x03\x18\x80\x04R\tbringBack\"\x91\x01\n" +
+	"\x10ReplayBackupSpec\x12'\n" +
+	"\n" +
+	"master_key\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\tmasterKey\x12/\n" +
+	"\n" +
+	"bring_back\x18\x02 \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\xe8\a\"\x05r\x03\x18\x80\x04R\tbringBack\x12#\n" +
+	"\rvalidate_only\x18\x03 \x01(\bR\fvalidateOnly\"\xb3\x01\n" +
 	"\x14RestoreBackupRequest\x123\n" +
-	"\x04spec\x18\x01 \x01(\v2\x1d.granary.v1.RestoreBackupSpecH\x00R\x04spec\x12\x1f\n" +
+	"\x04spec\x18\x01 \x01(\v2\x1d.granary.v1.RestoreBackupSpecH\x00R\x04spec\x126\n" +
+	"\x06replay\x18\x03 \x01(\v2\x1c.granary.v1.ReplayBackupSpecH\x00R\x06replay\x12\x1f\n" +
 	"\x04data\x18\x02 \x01(\fB\t\xbaH\x06z\x04\x18\x80\x80@H\x00R\x04dataB\r\n" +
 	"\x04part\x12\x05\xbaH\x02\b\x01\"a\n" +
 	"\x15RestoredKnowledgeBase\x12\x12\n" +
@@ -450,9 +665,10 @@ const file_granary_v1_backup_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12J\n" +
 	"\x0fknowledge_bases\x18\x02 \x03(\v2!.granary.v1.RestoredKnowledgeBaseR\x0eknowledgeBases\x12\x1a\n" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bwithheld\x18\x04 \x03(\tR\bwithheld2\xd0\x01\n" +
+	"\bwithheld\x18\x04 \x03(\tR\bwithheld2\xa6\x02\n" +
 	"\rBackupService\x12]\n" +
-	"\fStreamBackup\x12\x1f.granary.v1.StreamBackupRequest\x1a .granary.v1.StreamBackupResponse\"\b\xda\xd4\x18\x04\b\x04\x10\x040\x01\x12`\n" +
+	"\fStreamBackup\x12\x1f.granary.v1.StreamBackupRequest\x1a .granary.v1.StreamBackupResponse\"\b\xda\xd4\x18\x04\b\x04\x10\x040\x01\x12T\n" +
+	"\tRunBackup\x12\x1c.granary.v1.RunBackupRequest\x1a\x1d.granary.v1.RunBackupResponse\"\b\xda\xd4\x18\x04\b\x04\x10\x040\x01\x12`\n" +
 	"\rRestoreBackup\x12 .granary.v1.RestoreBackupRequest\x1a!.granary.v1.RestoreBackupResponse\"\b\xda\xd4\x18\x04\b\x04\x10\x04(\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
@@ -467,27 +683,33 @@ func file_granary_v1_backup_proto_rawDescGZIP() []byte {
 	return file_granary_v1_backup_proto_rawDescData
 }
 
-var file_granary_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_granary_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_granary_v1_backup_proto_goTypes = []any{
-	(*StreamBackupRequest)(nil),   // 0: granary.v1.StreamBackupRequest
-	(*StreamBackupResponse)(nil),  // 1: granary.v1.StreamBackupResponse
-	(*RestoreBackupSpec)(nil),     // 2: granary.v1.RestoreBackupSpec
-	(*RestoreBackupRequest)(nil),  // 3: granary.v1.RestoreBackupRequest
-	(*RestoredKnowledgeBase)(nil), // 4: granary.v1.RestoredKnowledgeBase
-	(*RestoreBackupResponse)(nil), // 5: granary.v1.RestoreBackupResponse
+	(*RunBackupRequest)(nil),      // 0: granary.v1.RunBackupRequest
+	(*RunBackupResponse)(nil),     // 1: granary.v1.RunBackupResponse
+	(*StreamBackupRequest)(nil),   // 2: granary.v1.StreamBackupRequest
+	(*StreamBackupResponse)(nil),  // 3: granary.v1.StreamBackupResponse
+	(*RestoreBackupSpec)(nil),     // 4: granary.v1.RestoreBackupSpec
+	(*ReplayBackupSpec)(nil),      // 5: granary.v1.ReplayBackupSpec
+	(*RestoreBackupRequest)(nil),  // 6: granary.v1.RestoreBackupRequest
+	(*RestoredKnowledgeBase)(nil), // 7: granary.v1.RestoredKnowledgeBase
+	(*RestoreBackupResponse)(nil), // 8: granary.v1.RestoreBackupResponse
 }
 var file_granary_v1_backup_proto_depIdxs = []int32{
-	2, // 0: granary.v1.RestoreBackupRequest.spec:type_name -> granary.v1.RestoreBackupSpec
-	4, // 1: granary.v1.RestoreBackupResponse.knowledge_bases:type_name -> granary.v1.RestoredKnowledgeBase
-	0, // 2: granary.v1.BackupService.StreamBackup:input_type -> granary.v1.StreamBackupRequest
-	3, // 3: granary.v1.BackupService.RestoreBackup:input_type -> granary.v1.RestoreBackupRequest
-	1, // 4: granary.v1.BackupService.StreamBackup:output_type -> granary.v1.StreamBackupResponse
-	5, // 5: granary.v1.BackupService.RestoreBackup:output_type -> granary.v1.RestoreBackupResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 0: granary.v1.RestoreBackupRequest.spec:type_name -> granary.v1.RestoreBackupSpec
+	5, // 1: granary.v1.RestoreBackupRequest.replay:type_name -> granary.v1.ReplayBackupSpec
+	7, // 2: granary.v1.RestoreBackupResponse.knowledge_bases:type_name -> granary.v1.RestoredKnowledgeBase
+	2, // 3: granary.v1.BackupService.StreamBackup:input_type -> granary.v1.StreamBackupRequest
+	0, // 4: granary.v1.BackupService.RunBackup:input_type -> granary.v1.RunBackupRequest
+	6, // 5: granary.v1.BackupService.RestoreBackup:input_type -> granary.v1.RestoreBackupRequest
+	3, // 6: granary.v1.BackupService.StreamBackup:output_type -> granary.v1.StreamBackupResponse
+	1, // 7: granary.v1.BackupService.RunBackup:output_type -> granary.v1.RunBackupResponse
+	8, // 8: granary.v1.BackupService.RestoreBackup:output_type -> granary.v1.RestoreBackupResponse
+	6, // [6:9] is the sub-list for method output_type
+	3, // [3:6] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_backup_proto_init() }
@@ -496,8 +718,9 @@ func file_granary_v1_backup_proto_init() {
 		return
 	}
 	file_granary_v1_permission_proto_init()
-	file_granary_v1_backup_proto_msgTypes[3].OneofWrappers = []any{
+	file_granary_v1_backup_proto_msgTypes[6].OneofWrappers = []any{
 		(*RestoreBackupRequest_Spec)(nil),
+		(*RestoreBackupRequest_Replay)(nil),
 		(*RestoreBackupRequest_Data)(nil),
 	}
 	type x struct{}
@@ -506,7 +729,7 @@ func file_granary_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_backup_proto_rawDesc), len(file_granary_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -998,6 +998,28 @@ class ClusterService:
         return self._connection.call("granary.v1.ClusterService/AcknowledgeRewind", request or v1.AcknowledgeRewindRequest(), v1.AcknowledgeRewindResponse, timeout)
 
 
+class DoctorService:
+    """Diagnoses a running server or cluster. Requires an operator credential. Any node can answer for
+    the whole cluster.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def diagnose(self, request: v1.DiagnoseRequest, *, timeout: float | None = None) -> v1.DiagnoseResponse:
+        """Has every node test its configuration and the services that it depends on. Each node sends one
+        small request to each model service. A check fails after 15 seconds without an answer.
+        """
+        return self._connection.call("granary.v1.DoctorService/Diagnose", request, v1.DiagnoseResponse, timeout)
+
+    def get_diagnostic_file(self, request: v1.GetDiagnosticFileRequest, *, timeout: float | None = None) -> v1.GetDiagnosticFileResponse:
+        """Returns one file of a node's support bundle. It contains no secret and no document text.
+        Errors: NOT_FOUND (NODE_NOT_FOUND), UNAVAILABLE (NODE_UNREACHABLE), FAILED_PRECONDITION
+        (NODE_STATE) if the node is recording a CPU profile already, or runs an earlier release.
+        """
+        return self._connection.call("granary.v1.DoctorService/GetDiagnosticFile", request, v1.GetDiagnosticFileResponse, timeout)
+
+
 class ArchiveService:
     """Exports and imports knowledge bases and tenants. The archive format is documented in
     docs/reference/archive-format.md.
@@ -1157,6 +1179,13 @@ class BackupService:
         """
         return self._connection.receive("granary.v1.BackupService/StreamBackup", request, v1.StreamBackupResponse, silence)
 
+    def run_backup(self, request: v1.RunBackupRequest, *, silence: float | None = None) -> Generator[v1.RunBackupResponse, None]:
+        """Writes the next scheduled backup now, into the backup.directory of the node that receives the
+        request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
+        FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+        """
+        return self._connection.receive("granary.v1.BackupService/RunBackup", request, v1.RunBackupResponse, silence)
+
     def restore_backup(self, requests: Iterable[v1.RestoreBackupRequest], *, timeout: float | None = None) -> v1.RestoreBackupResponse:
         """Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
         The first message carries the spec and all others carry the backup. Nothing changes until the
@@ -1165,6 +1194,9 @@ class BackupService:
         FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
         NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
         KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+
+        With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
+        of a newer backup of this store.
         """
         return self._connection.send("granary.v1.BackupService/RestoreBackup", requests, v1.RestoreBackupResponse, timeout)
 
@@ -1306,6 +1338,7 @@ class Services:
         self.tenant_admin = TenantAdminService(connection)
         self.webhook = WebhookService(connection)
         self.cluster = ClusterService(connection)
+        self.doctor = DoctorService(connection)
         self.archive = ArchiveService(connection)
         self.ask = AskService(connection)
         self.audit = AuditService(connection)

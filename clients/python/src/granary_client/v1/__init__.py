@@ -23,10 +23,11 @@ from .tenant_admin import CreateTenantRequest, CreateTenantResponse, DescribeTen
 from .webhook import WebhookDeliveryState, Webhook, CreateWebhookRequest, CreateWebhookResponse, GetWebhookRequest, GetWebhookResponse, ListWebhooksRequest, ListWebhooksResponse, UpdateWebhookRequest, UpdateWebhookResponse, DeleteWebhookRequest, RotateWebhookSecretRequest, RotateWebhookSecretResponse, TestWebhookRequest, TestWebhookResponse, WebhookDelivery, ListWebhookDeliveriesRequest, ListWebhookDeliveriesResponse, ResendWebhookDeliveriesRequest
 from .scaling import ScalingGroup, ForecastMethod, ScalingSize, GetScalingPlanRequest, ScalingReason, ScalingDecision, GetScalingPlanResponse
 from .cluster import NodeState, GossipState, HealthState, BreakerState, SharedCacheState, Node, ListNodesRequest, ListNodesResponse, ViewMember, ViewOverride, ClusterView, GetViewRequest, GetViewResponse, Placement, GetPlacementRequest, GetPlacementResponse, Activation, ListActivationsRequest, ListActivationsResponse, HealthProblem, Breaker, ClusterHealth, GetClusterHealthRequest, GetClusterHealthResponse, GetClusterMapRequest, GetClusterMapResponse, MappedNode, GenerationBuild, Advice, GetAdviceRequest, GetAdviceResponse, GetUsageReportRequest, GetUsageReportResponse, UsageFigures, DrainNodeRequest, DrainNodeResponse, RelocateTenantRequest, RelocateTenantResponse, PlacementScore, TenantMove, RebalanceRequest, RebalanceResponse, DeadLetter, ListDeadLettersRequest, ListDeadLettersResponse, RetryDeadLetterRequest, RetryDeadLetterResponse, InvalidateCacheRequest, InvalidateCacheResponse, FinishUpgradeRequest, FinishUpgradeResponse, ResumeClusterRequest, ResumeClusterResponse, AcknowledgeRewindRequest, AcknowledgeRewindResponse
+from .doctor import FindingSeverity, DiagnoseRequest, DiagnoseResponse, Finding, GetDiagnosticFileRequest, GetDiagnosticFileResponse
 from .archive import Compression, ExportKnowledgeBaseRequest, ExportKnowledgeBaseResponse, ImportSpec, ImportKnowledgeBaseRequest, ImportKnowledgeBaseResponse, ExportTenantRequest, ExportTenantResponse, ImportTenantSpec, ImportTenantRequest, ImportTenantResponse, ImportedKnowledgeBase
 from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd, ResearchStep, GetAnswerRequest, GetAnswerResponse, DeleteAnswerRequest, DeleteAnswerResponse
 from .audit import AuditFilter, ListAuditEventsRequest, ListTenantAuditEventsRequest, ListAuditEventsResponse, AuditEvent, ExportAuditRequest, ExportTenantAuditRequest, ExportAuditResponse, GetCheckpointRequest, GetTenantCheckpointRequest, GetCheckpointResponse, VerifyAuditRequest, VerifyTenantAuditRequest, VerifyAuditResponse, AuditReport, AuditProblem, AuditErasure
-from .backup import StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
+from .backup import RunBackupRequest, RunBackupResponse, StreamBackupRequest, StreamBackupResponse, RestoreBackupSpec, ReplayBackupSpec, RestoreBackupRequest, RestoredKnowledgeBase, RestoreBackupResponse
 from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
 from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ExportEndUserRequest, EndUserFeedback, StoredConversation, ExportEndUserResponse, EraseEndUserRequest, EraseEndUserResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
@@ -437,6 +438,12 @@ __all__ = [
     "ResumeClusterResponse",
     "AcknowledgeRewindRequest",
     "AcknowledgeRewindResponse",
+    "FindingSeverity",
+    "DiagnoseRequest",
+    "DiagnoseResponse",
+    "Finding",
+    "GetDiagnosticFileRequest",
+    "GetDiagnosticFileResponse",
     "Compression",
     "ExportKnowledgeBaseRequest",
     "ExportKnowledgeBaseResponse",
@@ -478,9 +485,12 @@ __all__ = [
     "AuditReport",
     "AuditProblem",
     "AuditErasure",
+    "RunBackupRequest",
+    "RunBackupResponse",
     "StreamBackupRequest",
     "StreamBackupResponse",
     "RestoreBackupSpec",
+    "ReplayBackupSpec",
     "RestoreBackupRequest",
     "RestoredKnowledgeBase",
     "RestoreBackupResponse",

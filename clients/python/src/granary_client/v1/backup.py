@@ -5,8 +5,30 @@ from __future__ import annotations
 from .._message import Message
 
 
+class RunBackupRequest(Message):
+    """The request of the method with this name."""
+
+    # Copy everything again, even if backups are incremental.
+    full: bool = False
+
+
+class RunBackupResponse(Message):
+    """The response of the method with this name."""
+
+    # The backup's path on the node, or its s3:// URL.
+    location: str = ""
+    # Size of the backup's data, including what it shares with other backups.
+    size_bytes: int = 0
+    # Size of the files that this backup added.
+    written_bytes: int = 0
+
+
 class StreamBackupRequest(Message):
     """The request of the method with this name."""
+
+    # Stream only the keys, journals and erasure receipts. Such a ledger can be replayed after a full
+    # restore, but not restored.
+    ledger: bool = False
 
 
 class StreamBackupResponse(Message):
@@ -36,11 +58,24 @@ class RestoreBackupSpec(Message):
     bring_back: list[str] = []
 
 
+class ReplayBackupSpec(Message):
+    """Repeats, after a full restore, the erasures and revocations that a newer backup or ledger records."""
+
+    # As in RestoreBackupSpec.
+    master_key: str = ""
+    # Items to leave as they are, named as in RestoreBackupResponse.withheld.
+    bring_back: list[str] = []
+    # List the items, and change nothing.
+    validate_only: bool = False
+
+
 class RestoreBackupRequest(Message):
     """The request of the method with this name."""
 
     # Sent in the first message.
     spec: RestoreBackupSpec | None = None
+    # Sent in the first message, instead of spec.
+    replay: ReplayBackupSpec | None = None
     # The backup, sent in all other messages.
     data: bytes | None = None
 
@@ -67,5 +102,5 @@ class RestoreBackupResponse(Message):
     # What the backup has and the restore left out, because it was erased or revoked since. Each is
     # knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
     # files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
-    # the backup.
+    # the backup. A replay lists what it erased or revoked, and starts each name with tenants/{tenant}.
     withheld: list[str] = []

@@ -658,6 +658,7 @@ type AdminRequest struct {
 	//	*AdminRequest_Relocate
 	//	*AdminRequest_Rebalance
 	//	*AdminRequest_DropCache
+	//	*AdminRequest_Diagnose
 	Operation     isAdminRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -754,6 +755,15 @@ func (x *AdminRequest) GetDropCache() *DropCache {
 	return nil
 }
 
+func (x *AdminRequest) GetDiagnose() *DiagnoseNode {
+	if x != nil {
+		if x, ok := x.Operation.(*AdminRequest_Diagnose); ok {
+			return x.Diagnose
+		}
+	}
+	return nil
+}
+
 type isAdminRequest_Operation interface {
 	isAdminRequest_Operation()
 }
@@ -782,6 +792,10 @@ type AdminRequest_DropCache struct {
 	DropCache *DropCache `protobuf:"bytes,6,opt,name=drop_cache,json=dropCache,proto3,oneof"`
 }
 
+type AdminRequest_Diagnose struct {
+	Diagnose *DiagnoseNode `protobuf:"bytes,7,opt,name=diagnose,proto3,oneof"`
+}
+
 func (*AdminRequest_ListActivations) isAdminRequest_Operation() {}
 
 func (*AdminRequest_Drain) isAdminRequest_Operation() {}
@@ -794,6 +808,8 @@ func (*AdminRequest_Rebalance) isAdminRequest_Operation() {}
 
 func (*AdminRequest_DropCache) isAdminRequest_Operation() {}
 
+func (*AdminRequest_Diagnose) isAdminRequest_Operation() {}
+
 type AdminResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Result:
@@ -804,6 +820,7 @@ type AdminResponse struct {
 	//	*AdminResponse_Done
 	//	*AdminResponse_Moves
 	//	*AdminResponse_CacheDropped
+	//	*AdminResponse_Diagnosis
 	Result        isAdminResponse_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -900,6 +917,15 @@ func (x *AdminResponse) GetCacheDropped() *CacheDropped {
 	return nil
 }
 
+func (x *AdminResponse) GetDiagnosis() *NodeDiagnosis {
+	if x != nil {
+		if x, ok := x.Result.(*AdminResponse_Diagnosis); ok {
+			return x.Diagnosis
+		}
+	}
+	return nil
+}
+
 type isAdminResponse_Result interface {
 	isAdminResponse_Result()
 }
@@ -928,6 +954,10 @@ type AdminResponse_CacheDropped struct {
 	CacheDropped *CacheDropped `protobuf:"bytes,6,opt,name=cache_dropped,json=cacheDropped,proto3,oneof"`
 }
 
+type AdminResponse_Diagnosis struct {
+	Diagnosis *NodeDiagnosis `protobuf:"bytes,7,opt,name=diagnosis,proto3,oneof"`
+}
+
 func (*AdminResponse_Error) isAdminResponse_Result() {}
 
 func (*AdminResponse_Activations) isAdminResponse_Result() {}
@@ -939,6 +969,8 @@ func (*AdminResponse_Done) isAdminResponse_Result() {}
 func (*AdminResponse_Moves) isAdminResponse_Result() {}
 
 func (*AdminResponse_CacheDropped) isAdminResponse_Result() {}
+
+func (*AdminResponse_Diagnosis) isAdminResponse_Result() {}
 
 // Lists active grains in the order of their identities.
 type ListNodeActivations struct {
@@ -1299,6 +1331,112 @@ func (*DescribeNode) Descriptor() ([]byte, []int) {
 	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{14}
 }
 
+// Runs the node's checks or, if file is set, returns that instead.
+type DiagnoseNode struct {
+	state         protoimpl.MessageState       `protogen:"open.v1"`
+	File          *v1.GetDiagnosticFileRequest `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseNode) Reset() {
+	*x = DiagnoseNode{}
+	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseNode) ProtoMessage() {}
+
+func (x *DiagnoseNode) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseNode.ProtoReflect.Descriptor instead.
+func (*DiagnoseNode) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *DiagnoseNode) GetFile() *v1.GetDiagnosticFileRequest {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+type NodeDiagnosis struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Findings []*v1.Finding          `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
+	File     []byte                 `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
+	// Why there is no file.
+	Failure       string `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeDiagnosis) Reset() {
+	*x = NodeDiagnosis{}
+	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeDiagnosis) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeDiagnosis) ProtoMessage() {}
+
+func (x *NodeDiagnosis) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeDiagnosis.ProtoReflect.Descriptor instead.
+func (*NodeDiagnosis) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *NodeDiagnosis) GetFindings() []*v1.Finding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *NodeDiagnosis) GetFile() []byte {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *NodeDiagnosis) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
 // Drops what the node has cached. What is empty may be anything.
 type DropCache struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1312,7 +1450,7 @@ type DropCache struct {
 
 func (x *DropCache) Reset() {
 	*x = DropCache{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1324,7 +1462,7 @@ func (x *DropCache) String() string {
 func (*DropCache) ProtoMessage() {}
 
 func (x *DropCache) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1337,7 +1475,7 @@ func (x *DropCache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCache.ProtoReflect.Descriptor instead.
 func (*DropCache) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DropCache) GetKind() string {
@@ -1370,7 +1508,7 @@ type CacheDropped struct {
 
 func (x *CacheDropped) Reset() {
 	*x = CacheDropped{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1520,7 @@ func (x *CacheDropped) String() string {
 func (*CacheDropped) ProtoMessage() {}
 
 func (x *CacheDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1533,7 @@ func (x *CacheDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheDropped.ProtoReflect.Descriptor instead.
 func (*CacheDropped) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CacheDropped) GetValues() int64 {
@@ -1415,7 +1553,7 @@ type RebalanceNode struct {
 
 func (x *RebalanceNode) Reset() {
 	*x = RebalanceNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1565,7 @@ func (x *RebalanceNode) String() string {
 func (*RebalanceNode) ProtoMessage() {}
 
 func (x *RebalanceNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1578,7 @@ func (x *RebalanceNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceNode.ProtoReflect.Descriptor instead.
 func (*RebalanceNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RebalanceNode) GetDryRun() bool {
@@ -1459,7 +1597,7 @@ type NodeMoves struct {
 
 func (x *NodeMoves) Reset() {
 	*x = NodeMoves{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1609,7 @@ func (x *NodeMoves) String() string {
 func (*NodeMoves) ProtoMessage() {}
 
 func (x *NodeMoves) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1622,7 @@ func (x *NodeMoves) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMoves.ProtoReflect.Descriptor instead.
 func (*NodeMoves) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NodeMoves) GetMoves() []*NodeMove {
@@ -1511,7 +1649,7 @@ type NodeMove struct {
 
 func (x *NodeMove) Reset() {
 	*x = NodeMove{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1661,7 @@ func (x *NodeMove) String() string {
 func (*NodeMove) ProtoMessage() {}
 
 func (x *NodeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1674,7 @@ func (x *NodeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMove.ProtoReflect.Descriptor instead.
 func (*NodeMove) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeMove) GetTenant() string {
@@ -1594,7 +1732,7 @@ type NodeScore struct {
 
 func (x *NodeScore) Reset() {
 	*x = NodeScore{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1744,7 @@ func (x *NodeScore) String() string {
 func (*NodeScore) ProtoMessage() {}
 
 func (x *NodeScore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1757,7 @@ func (x *NodeScore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeScore.ProtoReflect.Descriptor instead.
 func (*NodeScore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeScore) GetTotal() float64 {
@@ -1689,7 +1827,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1839,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1852,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeDescription) GetNode() string {
@@ -1893,7 +2031,7 @@ type NodeWork struct {
 
 func (x *NodeWork) Reset() {
 	*x = NodeWork{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +2043,7 @@ func (x *NodeWork) String() string {
 func (*NodeWork) ProtoMessage() {}
 
 func (x *NodeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2056,7 @@ func (x *NodeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWork.ProtoReflect.Descriptor instead.
 func (*NodeWork) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeWork) GetUsed() []float32 {
@@ -1984,7 +2122,7 @@ type NodePool struct {
 
 func (x *NodePool) Reset() {
 	*x = NodePool{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2134,7 @@ func (x *NodePool) String() string {
 func (*NodePool) ProtoMessage() {}
 
 func (x *NodePool) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2147,7 @@ func (x *NodePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePool.ProtoReflect.Descriptor instead.
 func (*NodePool) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodePool) GetName() string {
@@ -2062,7 +2200,7 @@ type NodeReranking struct {
 
 func (x *NodeReranking) Reset() {
 	*x = NodeReranking{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2212,7 @@ func (x *NodeReranking) String() string {
 func (*NodeReranking) ProtoMessage() {}
 
 func (x *NodeReranking) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2225,7 @@ func (x *NodeReranking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReranking.ProtoReflect.Descriptor instead.
 func (*NodeReranking) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeReranking) GetTenant() string {
@@ -2143,7 +2281,7 @@ type NodeBreaker struct {
 
 func (x *NodeBreaker) Reset() {
 	*x = NodeBreaker{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2155,7 +2293,7 @@ func (x *NodeBreaker) String() string {
 func (*NodeBreaker) ProtoMessage() {}
 
 func (x *NodeBreaker) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2168,7 +2306,7 @@ func (x *NodeBreaker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBreaker.ProtoReflect.Descriptor instead.
 func (*NodeBreaker) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeBreaker) GetService() string {
@@ -2224,7 +2362,7 @@ var File_granary_node_v1_transport_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\n" +
-	"\x1fgranary/node/v1/transport.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/node.proto\x1a\x18granary/v1/cluster.proto\"\x83\x01\n" +
+	"\x1fgranary/node/v1/transport.proto\x12\x0fgranary.node.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/node.proto\x1a\x18granary/v1/cluster.proto\x1a\x17granary/v1/doctor.proto\"\x83\x01\n" +
 	"\tCallBatch\x12+\n" +
 	"\x05calls\x18\x01 \x03(\v2\x15.granary.node.v1.CallR\x05calls\x12\x1c\n" +
 	"\tcancelled\x18\x02 \x03(\x04R\tcancelled\x12+\n" +
@@ -2266,7 +2404,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\fPingResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04view\x18\x02 \x01(\x03R\x04view\x12\x18\n" +
-	"\areached\x18\x03 \x01(\bR\areached\"\x9b\x03\n" +
+	"\areached\x18\x03 \x01(\bR\areached\"\xd8\x03\n" +
 	"\fAdminRequest\x12Q\n" +
 	"\x10list_activations\x18\x01 \x01(\v2$.granary.node.v1.ListNodeActivationsH\x00R\x0flistActivations\x122\n" +
 	"\x05drain\x18\x02 \x01(\v2\x1a.granary.node.v1.DrainNodeH\x00R\x05drain\x12;\n" +
@@ -2274,15 +2412,17 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\brelocate\x18\x04 \x01(\v2\x1f.granary.node.v1.RelocateTenantH\x00R\brelocate\x12>\n" +
 	"\trebalance\x18\x05 \x01(\v2\x1e.granary.node.v1.RebalanceNodeH\x00R\trebalance\x12;\n" +
 	"\n" +
-	"drop_cache\x18\x06 \x01(\v2\x1a.granary.node.v1.DropCacheH\x00R\tdropCacheB\v\n" +
-	"\toperation\"\xfc\x02\n" +
+	"drop_cache\x18\x06 \x01(\v2\x1a.granary.node.v1.DropCacheH\x00R\tdropCache\x12;\n" +
+	"\bdiagnose\x18\a \x01(\v2\x1d.granary.node.v1.DiagnoseNodeH\x00R\bdiagnoseB\v\n" +
+	"\toperation\"\xbc\x03\n" +
 	"\rAdminResponse\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12D\n" +
 	"\vactivations\x18\x02 \x01(\v2 .granary.node.v1.NodeActivationsH\x00R\vactivations\x12D\n" +
 	"\vdescription\x18\x03 \x01(\v2 .granary.node.v1.NodeDescriptionH\x00R\vdescription\x12+\n" +
 	"\x04done\x18\x04 \x01(\v2\x15.granary.node.v1.DoneH\x00R\x04done\x122\n" +
 	"\x05moves\x18\x05 \x01(\v2\x1a.granary.node.v1.NodeMovesH\x00R\x05moves\x12D\n" +
-	"\rcache_dropped\x18\x06 \x01(\v2\x1d.granary.node.v1.CacheDroppedH\x00R\fcacheDroppedB\b\n" +
+	"\rcache_dropped\x18\x06 \x01(\v2\x1d.granary.node.v1.CacheDroppedH\x00R\fcacheDropped\x12>\n" +
+	"\tdiagnosis\x18\a \x01(\v2\x1e.granary.node.v1.NodeDiagnosisH\x00R\tdiagnosisB\b\n" +
 	"\x06result\"{\n" +
 	"\x13ListNodeActivations\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
@@ -2308,7 +2448,13 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x0eRelocateTenant\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"\x0e\n" +
-	"\fDescribeNode\"^\n" +
+	"\fDescribeNode\"H\n" +
+	"\fDiagnoseNode\x128\n" +
+	"\x04file\x18\x01 \x01(\v2$.granary.v1.GetDiagnosticFileRequestR\x04file\"n\n" +
+	"\rNodeDiagnosis\x12/\n" +
+	"\bfindings\x18\x01 \x03(\v2\x13.granary.v1.FindingR\bfindings\x12\x12\n" +
+	"\x04file\x18\x02 \x01(\fR\x04file\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"^\n" +
 	"\tDropCache\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12%\n" +
@@ -2417,39 +2563,43 @@ func file_granary_node_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_granary_node_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_granary_node_v1_transport_proto_goTypes = []any{
-	(Outcome)(0),                  // 0: granary.node.v1.Outcome
-	(*CallBatch)(nil),             // 1: granary.node.v1.CallBatch
-	(*Part)(nil),                  // 2: granary.node.v1.Part
-	(*Call)(nil),                  // 3: granary.node.v1.Call
-	(*ReplyBatch)(nil),            // 4: granary.node.v1.ReplyBatch
-	(*Reply)(nil),                 // 5: granary.node.v1.Reply
-	(*PingRequest)(nil),           // 6: granary.node.v1.PingRequest
-	(*PingResponse)(nil),          // 7: granary.node.v1.PingResponse
-	(*AdminRequest)(nil),          // 8: granary.node.v1.AdminRequest
-	(*AdminResponse)(nil),         // 9: granary.node.v1.AdminResponse
-	(*ListNodeActivations)(nil),   // 10: granary.node.v1.ListNodeActivations
-	(*NodeActivations)(nil),       // 11: granary.node.v1.NodeActivations
-	(*NodeActivation)(nil),        // 12: granary.node.v1.NodeActivation
-	(*DrainNode)(nil),             // 13: granary.node.v1.DrainNode
-	(*RelocateTenant)(nil),        // 14: granary.node.v1.RelocateTenant
-	(*DescribeNode)(nil),          // 15: granary.node.v1.DescribeNode
-	(*DropCache)(nil),             // 16: granary.node.v1.DropCache
-	(*CacheDropped)(nil),          // 17: granary.node.v1.CacheDropped
-	(*RebalanceNode)(nil),         // 18: granary.node.v1.RebalanceNode
-	(*NodeMoves)(nil),             // 19: granary.node.v1.NodeMoves
-	(*NodeMove)(nil),              // 20: granary.node.v1.NodeMove
-	(*NodeScore)(nil),             // 21: granary.node.v1.NodeScore
-	(*NodeDescription)(nil),       // 22: granary.node.v1.NodeDescription
-	(*NodeWork)(nil),              // 23: granary.node.v1.NodeWork
-	(*NodePool)(nil),              // 24: granary.node.v1.NodePool
-	(*NodeReranking)(nil),         // 25: granary.node.v1.NodeReranking
-	(*NodeBreaker)(nil),           // 26: granary.node.v1.NodeBreaker
-	(*Error)(nil),                 // 27: granary.node.v1.Error
-	(*Done)(nil),                  // 28: granary.node.v1.Done
-	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
-	(*v1.GenerationBuild)(nil),    // 30: granary.v1.GenerationBuild
+	(Outcome)(0),                        // 0: granary.node.v1.Outcome
+	(*CallBatch)(nil),                   // 1: granary.node.v1.CallBatch
+	(*Part)(nil),                        // 2: granary.node.v1.Part
+	(*Call)(nil),                        // 3: granary.node.v1.Call
+	(*ReplyBatch)(nil),                  // 4: granary.node.v1.ReplyBatch
+	(*Reply)(nil),                       // 5: granary.node.v1.Reply
+	(*PingRequest)(nil),                 // 6: granary.node.v1.PingRequest
+	(*PingResponse)(nil),                // 7: granary.node.v1.PingResponse
+	(*AdminRequest)(nil),                // 8: granary.node.v1.AdminRequest
+	(*AdminResponse)(nil),               // 9: granary.node.v1.AdminResponse
+	(*ListNodeActivations)(nil),         // 10: granary.node.v1.ListNodeActivations
+	(*NodeActivations)(nil),             // 11: granary.node.v1.NodeActivations
+	(*NodeActivation)(nil),              // 12: granary.node.v1.NodeActivation
+	(*DrainNode)(nil),                   // 13: granary.node.v1.DrainNode
+	(*RelocateTenant)(nil),              // 14: granary.node.v1.RelocateTenant
+	(*DescribeNode)(nil),                // 15: granary.node.v1.DescribeNode
+	(*DiagnoseNode)(nil),                // 16: granary.node.v1.DiagnoseNode
+	(*NodeDiagnosis)(nil),               // 17: granary.node.v1.NodeDiagnosis
+	(*DropCache)(nil),                   // 18: granary.node.v1.DropCache
+	(*CacheDropped)(nil),                // 19: granary.node.v1.CacheDropped
+	(*RebalanceNode)(nil),               // 20: granary.node.v1.RebalanceNode
+	(*NodeMoves)(nil),                   // 21: granary.node.v1.NodeMoves
+	(*NodeMove)(nil),                    // 22: granary.node.v1.NodeMove
+	(*NodeScore)(nil),                   // 23: granary.node.v1.NodeScore
+	(*NodeDescription)(nil),             // 24: granary.node.v1.NodeDescription
+	(*NodeWork)(nil),                    // 25: granary.node.v1.NodeWork
+	(*NodePool)(nil),                    // 26: granary.node.v1.NodePool
+	(*NodeReranking)(nil),               // 27: granary.node.v1.NodeReranking
+	(*NodeBreaker)(nil),                 // 28: granary.node.v1.NodeBreaker
+	(*Error)(nil),                       // 29: granary.node.v1.Error
+	(*Done)(nil),                        // 30: granary.node.v1.Done
+	(*timestamppb.Timestamp)(nil),       // 31: google.protobuf.Timestamp
+	(*v1.GetDiagnosticFileRequest)(nil), // 32: granary.v1.GetDiagnosticFileRequest
+	(*v1.Finding)(nil),                  // 33: granary.v1.Finding
+	(*v1.GenerationBuild)(nil),          // 34: granary.v1.GenerationBuild
 }
 var file_granary_node_v1_transport_proto_depIdxs = []int32{
 	3,  // 0: granary.node.v1.CallBatch.calls:type_name -> granary.node.v1.Call
@@ -2457,38 +2607,42 @@ var file_granary_node_v1_transport_proto_depIdxs = []int32{
 	5,  // 2: granary.node.v1.ReplyBatch.replies:type_name -> granary.node.v1.Reply
 	2,  // 3: granary.node.v1.ReplyBatch.parts:type_name -> granary.node.v1.Part
 	0,  // 4: granary.node.v1.Reply.outcome:type_name -> granary.node.v1.Outcome
-	27, // 5: granary.node.v1.Reply.error:type_name -> granary.node.v1.Error
+	29, // 5: granary.node.v1.Reply.error:type_name -> granary.node.v1.Error
 	10, // 6: granary.node.v1.AdminRequest.list_activations:type_name -> granary.node.v1.ListNodeActivations
 	13, // 7: granary.node.v1.AdminRequest.drain:type_name -> granary.node.v1.DrainNode
 	15, // 8: granary.node.v1.AdminRequest.describe:type_name -> granary.node.v1.DescribeNode
 	14, // 9: granary.node.v1.AdminRequest.relocate:type_name -> granary.node.v1.RelocateTenant
-	18, // 10: granary.node.v1.AdminRequest.rebalance:type_name -> granary.node.v1.RebalanceNode
-	16, // 11: granary.node.v1.AdminRequest.drop_cache:type_name -> granary.node.v1.DropCache
-	27, // 12: granary.node.v1.AdminResponse.error:type_name -> granary.node.v1.Error
-	11, // 13: granary.node.v1.AdminResponse.activations:type_name -> granary.node.v1.NodeActivations
-	22, // 14: granary.node.v1.AdminResponse.description:type_name -> granary.node.v1.NodeDescription
-	28, // 15: granary.node.v1.AdminResponse.done:type_name -> granary.node.v1.Done
-	19, // 16: granary.node.v1.AdminResponse.moves:type_name -> granary.node.v1.NodeMoves
-	17, // 17: granary.node.v1.AdminResponse.cache_dropped:type_name -> granary.node.v1.CacheDropped
-	12, // 18: granary.node.v1.NodeActivations.activations:type_name -> granary.node.v1.NodeActivation
-	29, // 19: granary.node.v1.NodeActivation.since:type_name -> google.protobuf.Timestamp
-	20, // 20: granary.node.v1.NodeMoves.moves:type_name -> granary.node.v1.NodeMove
-	21, // 21: granary.node.v1.NodeMove.from_score:type_name -> granary.node.v1.NodeScore
-	21, // 22: granary.node.v1.NodeMove.to_score:type_name -> granary.node.v1.NodeScore
-	29, // 23: granary.node.v1.NodeDescription.started:type_name -> google.protobuf.Timestamp
-	26, // 24: granary.node.v1.NodeDescription.breakers:type_name -> granary.node.v1.NodeBreaker
-	24, // 25: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
-	25, // 26: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
-	23, // 27: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
-	30, // 28: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
-	29, // 29: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
-	29, // 30: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
-	29, // 31: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	20, // 10: granary.node.v1.AdminRequest.rebalance:type_name -> granary.node.v1.RebalanceNode
+	18, // 11: granary.node.v1.AdminRequest.drop_cache:type_name -> granary.node.v1.DropCache
+	16, // 12: granary.node.v1.AdminRequest.diagnose:type_name -> granary.node.v1.DiagnoseNode
+	29, // 13: granary.node.v1.AdminResponse.error:type_name -> granary.node.v1.Error
+	11, // 14: granary.node.v1.AdminResponse.activations:type_name -> granary.node.v1.NodeActivations
+	24, // 15: granary.node.v1.AdminResponse.description:type_name -> granary.node.v1.NodeDescription
+	30, // 16: granary.node.v1.AdminResponse.done:type_name -> granary.node.v1.Done
+	21, // 17: granary.node.v1.AdminResponse.moves:type_name -> granary.node.v1.NodeMoves
+	19, // 18: granary.node.v1.AdminResponse.cache_dropped:type_name -> granary.node.v1.CacheDropped
+	17, // 19: granary.node.v1.AdminResponse.diagnosis:type_name -> granary.node.v1.NodeDiagnosis
+	12, // 20: granary.node.v1.NodeActivations.activations:type_name -> granary.node.v1.NodeActivation
+	31, // 21: granary.node.v1.NodeActivation.since:type_name -> google.protobuf.Timestamp
+	32, // 22: granary.node.v1.DiagnoseNode.file:type_name -> granary.v1.GetDiagnosticFileRequest
+	33, // 23: granary.node.v1.NodeDiagnosis.findings:type_name -> granary.v1.Finding
+	22, // 24: granary.node.v1.NodeMoves.moves:type_name -> granary.node.v1.NodeMove
+	23, // 25: granary.node.v1.NodeMove.from_score:type_name -> granary.node.v1.NodeScore
+	23, // 26: granary.node.v1.NodeMove.to_score:type_name -> granary.node.v1.NodeScore
+	31, // 27: granary.node.v1.NodeDescription.started:type_name -> google.protobuf.Timestamp
+	28, // 28: granary.node.v1.NodeDescription.breakers:type_name -> granary.node.v1.NodeBreaker
+	26, // 29: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
+	27, // 30: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
+	25, // 31: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
+	34, // 32: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
+	31, // 33: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
+	31, // 34: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
+	31, // 35: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_transport_proto_init() }
@@ -2504,6 +2658,7 @@ func file_granary_node_v1_transport_proto_init() {
 		(*AdminRequest_Relocate)(nil),
 		(*AdminRequest_Rebalance)(nil),
 		(*AdminRequest_DropCache)(nil),
+		(*AdminRequest_Diagnose)(nil),
 	}
 	file_granary_node_v1_transport_proto_msgTypes[8].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
@@ -2512,6 +2667,7 @@ func file_granary_node_v1_transport_proto_init() {
 		(*AdminResponse_Done)(nil),
 		(*AdminResponse_Moves)(nil),
 		(*AdminResponse_CacheDropped)(nil),
+		(*AdminResponse_Diagnosis)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2519,7 +2675,7 @@ func file_granary_node_v1_transport_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_transport_proto_rawDesc), len(file_granary_node_v1_transport_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,8 @@ const (
 const (
 	// BackupServiceStreamBackupProcedure is the procedure name of the BackupService's StreamBackup RPC.
 	BackupServiceStreamBackupProcedure = "/granary.v1.BackupService/StreamBackup"
+	// BackupServiceRunBackupProcedure is the procedure name of the BackupService's RunBackup RPC.
+	BackupServiceRunBackupProcedure = "/granary.v1.BackupService/RunBackup"
 	// BackupServiceRestoreBackupProcedure is the procedure name of the BackupService's RestoreBackup
 	// RPC.
 	BackupServiceRestoreBackupProcedure = "/granary.v1.BackupService/RestoreBackup"
@@ -37,6 +39,13 @@ var (
 			StreamType: connect.StreamTypeServer,
 			Schema:     v1.File_granary_v1_backup_proto.Services().ByName("BackupService").Methods().ByName("StreamBackup"),
 			Procedure:  BackupServiceStreamBackupProcedure,
+		}
+	})
+	backupServiceRunBackupSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_granary_v1_backup_proto.Services().ByName("BackupService").Methods().ByName("RunBackup"),
+			Procedure:  BackupServiceRunBackupProcedure,
 		}
 	})
 	backupServiceRestoreBackupSpec = sync.OnceValue(func() connect.Spec {
@@ -54,6 +63,10 @@ type BackupServiceClient interface {
 	// acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
 	// interrupted backup cannot be resumed: start it again.
 	StreamBackup(context.Context, *v1.StreamBackupRequest) (BackupServiceStreamBackupClientStream, error)
+	// Writes the next scheduled backup now, into the backup.directory of the node that receives the
+	// request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
+	// FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+	RunBackup(context.Context, *v1.RunBackupRequest) (BackupServiceRunBackupClientStream, error)
 	// Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
 	// The first message carries the spec and all others carry the backup. Nothing changes until the
 	// whole backup is received and verified. Existing data is never overwritten. What this server
@@ -61,6 +74,9 @@ type BackupServiceClient interface {
 	// FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
 	// NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
 	// KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+	//
+	// With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
+	// of a newer backup of this store.
 	RestoreBackup(context.Context) (BackupServiceRestoreBackupClientStream, error)
 }
 
@@ -88,6 +104,26 @@ func (s BackupServiceStreamBackupClientStream) Receive() (*v1.StreamBackupRespon
 // Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
 // stream abandoned before io.EOF.
 func (s BackupServiceStreamBackupClientStream) Close() error {
+	return s.stream.Close()
+}
+
+// BackupServiceRunBackupClientStream is the client stream for the BackupService's RunBackup RPC.
+type BackupServiceRunBackupClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s BackupServiceRunBackupClientStream) Receive() (*v1.RunBackupResponse, error) {
+	var res v1.RunBackupResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s BackupServiceRunBackupClientStream) Close() error {
 	return s.stream.Close()
 }
 
@@ -127,6 +163,10 @@ type BackupServiceHandler interface {
 	// acknowledged before the call; writes are not blocked. Tenant content stays encrypted. An
 	// interrupted backup cannot be resumed: start it again.
 	StreamBackup(context.Context, *v1.StreamBackupRequest, BackupServiceStreamBackupServerStream) error
+	// Writes the next scheduled backup now, into the backup.directory of the node that receives the
+	// request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
+	// FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+	RunBackup(context.Context, *v1.RunBackupRequest, BackupServiceRunBackupServerStream) error
 	// Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
 	// The first message carries the spec and all others carry the backup. Nothing changes until the
 	// whole backup is received and verified. Existing data is never overwritten. What this server
@@ -134,6 +174,9 @@ type BackupServiceHandler interface {
 	// FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
 	// NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
 	// KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+	//
+	// With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
+	// of a newer backup of this store.
 	RestoreBackup(context.Context, BackupServiceRestoreBackupServerStream) (*v1.RestoreBackupResponse, error)
 }
 
@@ -143,6 +186,7 @@ func RegisterBackupServiceHandler(server *connect.Server, svc BackupServiceHandl
 	adapter := backupServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: backupServiceStreamBackupSpec(), Handler: adapter.streamBackup},
+		connect.Method{Spec: backupServiceRunBackupSpec(), Handler: adapter.runBackup},
 		connect.Method{Spec: backupServiceRestoreBackupSpec(), Handler: adapter.restoreBackup},
 	)
 }
@@ -160,6 +204,21 @@ func (s BackupServiceStreamBackupServerStream) SendHeaders() error {
 
 // Send sends a response message to the client.
 func (s BackupServiceStreamBackupServerStream) Send(res *v1.StreamBackupResponse) error {
+	return s.stream.Send(res)
+}
+
+// BackupServiceRunBackupServerStream is the server stream for the BackupService's RunBackup RPC.
+type BackupServiceRunBackupServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s BackupServiceRunBackupServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s BackupServiceRunBackupServerStream) Send(res *v1.RunBackupResponse) error {
 	return s.stream.Send(res)
 }
 
@@ -185,6 +244,10 @@ func (UnimplementedBackupServiceHandler) StreamBackup(context.Context, *v1.Strea
 	return connect.NewError(connect.CodeUnimplemented, "granary.v1.BackupService.StreamBackup is not implemented")
 }
 
+func (UnimplementedBackupServiceHandler) RunBackup(context.Context, *v1.RunBackupRequest, BackupServiceRunBackupServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "granary.v1.BackupService.RunBackup is not implemented")
+}
+
 func (UnimplementedBackupServiceHandler) RestoreBackup(context.Context, BackupServiceRestoreBackupServerStream) (*v1.RestoreBackupResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.BackupService.RestoreBackup is not implemented")
 }
@@ -199,6 +262,14 @@ func (c *backupServiceClient) StreamBackup(ctx context.Context, req *v1.StreamBa
 		return BackupServiceStreamBackupClientStream{}, err
 	}
 	return BackupServiceStreamBackupClientStream{stream: stream}, nil
+}
+
+func (c *backupServiceClient) RunBackup(ctx context.Context, req *v1.RunBackupRequest) (BackupServiceRunBackupClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, backupServiceRunBackupSpec(), req)
+	if err != nil {
+		return BackupServiceRunBackupClientStream{}, err
+	}
+	return BackupServiceRunBackupClientStream{stream: stream}, nil
 }
 
 func (c *backupServiceClient) RestoreBackup(ctx context.Context) (BackupServiceRestoreBackupClientStream, error) {
@@ -217,6 +288,14 @@ func (h backupServiceHandler) streamBackup(ctx context.Context, _ connect.Spec, 
 		return err
 	}
 	return h.svc.StreamBackup(ctx, &req, BackupServiceStreamBackupServerStream{stream: stream})
+}
+
+func (h backupServiceHandler) runBackup(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RunBackupRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.RunBackup(ctx, &req, BackupServiceRunBackupServerStream{stream: stream})
 }
 
 func (h backupServiceHandler) restoreBackup(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {

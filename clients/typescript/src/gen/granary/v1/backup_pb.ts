@@ -10,12 +10,71 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/backup.proto.
  */
 export const file_granary_v1_backup: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL2JhY2t1cC5wcm90bxIKZ3JhbmFyeS52MSIVChNTdHJlYW1CYWNrdXBSZXF1ZXN0IiQKFFN0cmVhbUJhY2t1cFJlc3BvbnNlEgwKBGRhdGEYASABKAwimQEKEVJlc3RvcmVCYWNrdXBTcGVjEhUKDXNvdXJjZV90ZW5hbnQYASABKAkSHQoVc291cmNlX2tub3dsZWRnZV9iYXNlGAIgASgJEg4KBnRlbmFudBgDIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgEIAEoCRISCgptYXN0ZXJfa2V5GAUgASgJEhIKCmJyaW5nX2JhY2sYBiADKAkiXQoUUmVzdG9yZUJhY2t1cFJlcXVlc3QSLQoEc3BlYxgBIAEoCzIdLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFNwZWNIABIOCgRkYXRhGAIgASgMSABCBgoEcGFydCJIChVSZXN0b3JlZEtub3dsZWRnZUJhc2USDAoEbmFtZRgBIAEoCRIRCglkb2N1bWVudHMYAiABKAMSDgoGY2h1bmtzGAMgASgDIocBChVSZXN0b3JlQmFja3VwUmVzcG9uc2USDgoGdGVuYW50GAEgASgJEjoKD2tub3dsZWRnZV9iYXNlcxgCIAMoCzIhLmdyYW5hcnkudjEuUmVzdG9yZWRLbm93bGVkZ2VCYXNlEhAKCHdhcm5pbmdzGAMgAygJEhAKCHdpdGhoZWxkGAQgAygJMrwBCg1CYWNrdXBTZXJ2aWNlElMKDFN0cmVhbUJhY2t1cBIfLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVxdWVzdBogLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVzcG9uc2UwARJWCg1SZXN0b3JlQmFja3VwEiAuZ3JhbmFyeS52MS5SZXN0b3JlQmFja3VwUmVxdWVzdBohLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFJlc3BvbnNlKAFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw");
+  fileDesc("ChdncmFuYXJ5L3YxL2JhY2t1cC5wcm90bxIKZ3JhbmFyeS52MSIgChBSdW5CYWNrdXBSZXF1ZXN0EgwKBGZ1bGwYASABKAgiUAoRUnVuQmFja3VwUmVzcG9uc2USEAoIbG9jYXRpb24YASABKAkSEgoKc2l6ZV9ieXRlcxgCIAEoAxIVCg13cml0dGVuX2J5dGVzGAMgASgDIiUKE1N0cmVhbUJhY2t1cFJlcXVlc3QSDgoGbGVkZ2VyGAEgASgIIiQKFFN0cmVhbUJhY2t1cFJlc3BvbnNlEgwKBGRhdGEYASABKAwimQEKEVJlc3RvcmVCYWNrdXBTcGVjEhUKDXNvdXJjZV90ZW5hbnQYASABKAkSHQoVc291cmNlX2tub3dsZWRnZV9iYXNlGAIgASgJEg4KBnRlbmFudBgDIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgEIAEoCRISCgptYXN0ZXJfa2V5GAUgASgJEhIKCmJyaW5nX2JhY2sYBiADKAkiUQoQUmVwbGF5QmFja3VwU3BlYxISCgptYXN0ZXJfa2V5GAEgASgJEhIKCmJyaW5nX2JhY2sYAiADKAkSFQoNdmFsaWRhdGVfb25seRgDIAEoCCKNAQoUUmVzdG9yZUJhY2t1cFJlcXVlc3QSLQoEc3BlYxgBIAEoCzIdLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFNwZWNIABIuCgZyZXBsYXkYAyABKAsyHC5ncmFuYXJ5LnYxLlJlcGxheUJhY2t1cFNwZWNIABIOCgRkYXRhGAIgASgMSABCBgoEcGFydCJIChVSZXN0b3JlZEtub3dsZWRnZUJhc2USDAoEbmFtZRgBIAEoCRIRCglkb2N1bWVudHMYAiABKAMSDgoGY2h1bmtzGAMgASgDIocBChVSZXN0b3JlQmFja3VwUmVzcG9uc2USDgoGdGVuYW50GAEgASgJEjoKD2tub3dsZWRnZV9iYXNlcxgCIAMoCzIhLmdyYW5hcnkudjEuUmVzdG9yZWRLbm93bGVkZ2VCYXNlEhAKCHdhcm5pbmdzGAMgAygJEhAKCHdpdGhoZWxkGAQgAygJMogCCg1CYWNrdXBTZXJ2aWNlElMKDFN0cmVhbUJhY2t1cBIfLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVxdWVzdBogLmdyYW5hcnkudjEuU3RyZWFtQmFja3VwUmVzcG9uc2UwARJKCglSdW5CYWNrdXASHC5ncmFuYXJ5LnYxLlJ1bkJhY2t1cFJlcXVlc3QaHS5ncmFuYXJ5LnYxLlJ1bkJhY2t1cFJlc3BvbnNlMAESVgoNUmVzdG9yZUJhY2t1cBIgLmdyYW5hcnkudjEuUmVzdG9yZUJhY2t1cFJlcXVlc3QaIS5ncmFuYXJ5LnYxLlJlc3RvcmVCYWNrdXBSZXNwb25zZSgBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM");
+
+/**
+ * @generated from message granary.v1.RunBackupRequest
+ */
+export type RunBackupRequest = Message<"granary.v1.RunBackupRequest"> & {
+  /**
+   * Copy everything again, even if backups are incremental.
+   *
+   * @generated from field: bool full = 1;
+   */
+  full: boolean;
+};
+
+/**
+ * Describes the message granary.v1.RunBackupRequest.
+ * Use `create(RunBackupRequestSchema)` to create a new message.
+ */
+export const RunBackupRequestSchema: GenMessage<RunBackupRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_backup, 0);
+
+/**
+ * @generated from message granary.v1.RunBackupResponse
+ */
+export type RunBackupResponse = Message<"granary.v1.RunBackupResponse"> & {
+  /**
+   * The backup's path on the node, or its s3:// URL.
+   *
+   * @generated from field: string location = 1;
+   */
+  location: string;
+
+  /**
+   * Size of the backup's data, including what it shares with other backups.
+   *
+   * @generated from field: int64 size_bytes = 2;
+   */
+  sizeBytes: bigint;
+
+  /**
+   * Size of the files that this backup added.
+   *
+   * @generated from field: int64 written_bytes = 3;
+   */
+  writtenBytes: bigint;
+};
+
+/**
+ * Describes the message granary.v1.RunBackupResponse.
+ * Use `create(RunBackupResponseSchema)` to create a new message.
+ */
+export const RunBackupResponseSchema: GenMessage<RunBackupResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_backup, 1);
 
 /**
  * @generated from message granary.v1.StreamBackupRequest
  */
 export type StreamBackupRequest = Message<"granary.v1.StreamBackupRequest"> & {
+  /**
+   * Stream only the keys, journals and erasure receipts. Such a ledger can be replayed after a full
+   * restore, but not restored.
+   *
+   * @generated from field: bool ledger = 1;
+   */
+  ledger: boolean;
 };
 
 /**
@@ -23,7 +82,7 @@ export type StreamBackupRequest = Message<"granary.v1.StreamBackupRequest"> & {
  * Use `create(StreamBackupRequestSchema)` to create a new message.
  */
 export const StreamBackupRequestSchema: GenMessage<StreamBackupRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_backup, 0);
+  messageDesc(file_granary_v1_backup, 2);
 
 /**
  * @generated from message granary.v1.StreamBackupResponse
@@ -42,7 +101,7 @@ export type StreamBackupResponse = Message<"granary.v1.StreamBackupResponse"> & 
  * Use `create(StreamBackupResponseSchema)` to create a new message.
  */
 export const StreamBackupResponseSchema: GenMessage<StreamBackupResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_backup, 1);
+  messageDesc(file_granary_v1_backup, 3);
 
 /**
  * What to restore, and under which name.
@@ -101,7 +160,42 @@ export type RestoreBackupSpec = Message<"granary.v1.RestoreBackupSpec"> & {
  * Use `create(RestoreBackupSpecSchema)` to create a new message.
  */
 export const RestoreBackupSpecSchema: GenMessage<RestoreBackupSpec> = /*@__PURE__*/
-  messageDesc(file_granary_v1_backup, 2);
+  messageDesc(file_granary_v1_backup, 4);
+
+/**
+ * Repeats, after a full restore, the erasures and revocations that a newer backup or ledger records.
+ *
+ * @generated from message granary.v1.ReplayBackupSpec
+ */
+export type ReplayBackupSpec = Message<"granary.v1.ReplayBackupSpec"> & {
+  /**
+   * As in RestoreBackupSpec.
+   *
+   * @generated from field: string master_key = 1;
+   */
+  masterKey: string;
+
+  /**
+   * Items to leave as they are, named as in RestoreBackupResponse.withheld.
+   *
+   * @generated from field: repeated string bring_back = 2;
+   */
+  bringBack: string[];
+
+  /**
+   * List the items, and change nothing.
+   *
+   * @generated from field: bool validate_only = 3;
+   */
+  validateOnly: boolean;
+};
+
+/**
+ * Describes the message granary.v1.ReplayBackupSpec.
+ * Use `create(ReplayBackupSpecSchema)` to create a new message.
+ */
+export const ReplayBackupSpecSchema: GenMessage<ReplayBackupSpec> = /*@__PURE__*/
+  messageDesc(file_granary_v1_backup, 5);
 
 /**
  * @generated from message granary.v1.RestoreBackupRequest
@@ -120,6 +214,14 @@ export type RestoreBackupRequest = Message<"granary.v1.RestoreBackupRequest"> & 
     case: "spec";
   } | {
     /**
+     * Sent in the first message, instead of spec.
+     *
+     * @generated from field: granary.v1.ReplayBackupSpec replay = 3;
+     */
+    value: ReplayBackupSpec;
+    case: "replay";
+  } | {
+    /**
      * The backup, sent in all other messages.
      *
      * @generated from field: bytes data = 2;
@@ -134,7 +236,7 @@ export type RestoreBackupRequest = Message<"granary.v1.RestoreBackupRequest"> & 
  * Use `create(RestoreBackupRequestSchema)` to create a new message.
  */
 export const RestoreBackupRequestSchema: GenMessage<RestoreBackupRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_backup, 3);
+  messageDesc(file_granary_v1_backup, 6);
 
 /**
  * A knowledge base that was restored from a backup.
@@ -169,7 +271,7 @@ export type RestoredKnowledgeBase = Message<"granary.v1.RestoredKnowledgeBase"> 
  * Use `create(RestoredKnowledgeBaseSchema)` to create a new message.
  */
 export const RestoredKnowledgeBaseSchema: GenMessage<RestoredKnowledgeBase> = /*@__PURE__*/
-  messageDesc(file_granary_v1_backup, 4);
+  messageDesc(file_granary_v1_backup, 7);
 
 /**
  * @generated from message granary.v1.RestoreBackupResponse
@@ -198,7 +300,7 @@ export type RestoreBackupResponse = Message<"granary.v1.RestoreBackupResponse"> 
    * What the backup has and the restore left out, because it was erased or revoked since. Each is
    * knowledgeBases/{kb}, knowledgeBases/{kb}/documents/{doc}, a document's name followed by /access,
    * files/{file}, endUsers/{hash}, apiKeys/{key}, roles/{subject} or groups/{group}, with the names in
-   * the backup.
+   * the backup. A replay lists what it erased or revoked, and starts each name with tenants/{tenant}.
    *
    * @generated from field: repeated string withheld = 4;
    */
@@ -210,7 +312,7 @@ export type RestoreBackupResponse = Message<"granary.v1.RestoreBackupResponse"> 
  * Use `create(RestoreBackupResponseSchema)` to create a new message.
  */
 export const RestoreBackupResponseSchema: GenMessage<RestoreBackupResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_backup, 5);
+  messageDesc(file_granary_v1_backup, 8);
 
 /**
  * Backs up a running server or cluster, and restores single tenants and knowledge bases into one.
@@ -233,6 +335,18 @@ export const BackupService: GenService<{
     output: typeof StreamBackupResponseSchema;
   },
   /**
+   * Writes the next scheduled backup now, into the backup.directory of the node that receives the
+   * request, and prunes. Empty messages keep the stream alive; the last one has the result. Errors:
+   * FAILED_PRECONDITION (BACKUP_NOT_SCHEDULED), ABORTED (BACKUP_RUNNING).
+   *
+   * @generated from rpc granary.v1.BackupService.RunBackup
+   */
+  runBackup: {
+    methodKind: "server_streaming";
+    input: typeof RunBackupRequestSchema;
+    output: typeof RunBackupResponseSchema;
+  },
+  /**
    * Restores one tenant or one knowledge base from a backup, without parsing or embedding again.
    * The first message carries the spec and all others carry the backup. Nothing changes until the
    * whole backup is received and verified. Existing data is never overwritten. What this server
@@ -240,6 +354,9 @@ export const BackupService: GenService<{
    * FAILED_PRECONDITION (MASTER_KEY_MISSING, UPGRADE_UNFINISHED, GROUP_NOT_FOUND),
    * NOT_FOUND (TENANT_NOT_FOUND, KNOWLEDGE_BASE_NOT_FOUND), ALREADY_EXISTS (TENANT_EXISTS,
    * KNOWLEDGE_BASE_EXISTS), RESOURCE_EXHAUSTED (STORAGE_LIMIT).
+   *
+   * With replay in place of the spec, it restores nothing, and repeats the erasures and revocations
+   * of a newer backup of this store.
    *
    * @generated from rpc granary.v1.BackupService.RestoreBackup
    */

@@ -1,0 +1,197 @@
+package restore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"sort"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/answertext"
+	"granary.dev/granary/internal/domain/event"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/tenant"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// ReplayConfig describes the replay of one tenant. From is the newer backup, and To the restored cluster.
+type ReplayConfig struct {
+	Config
+	// DryRun lists the items and changes nothing.
+	DryRun bool
+	// Conversations holds end users' conversations, under the prefix for the target of their receipt.
+	Conversations      journal.TTLStore
+	ConversationPrefix func(target string) string
+}
+
+// replayer repeats what a newer backup has erased and revoked, through ordinary calls to the grains.
+type replayer struct {
+	*job
+	cfg ReplayConfig
+}
+
+// Replay repeats, after a full restore, the erasures and revocations that only a newer backup has. It considers the events
+// after the point where the two journals part, so an older backup changes nothing. Each failure becomes a warning, and
+// the replay can be repeated.
+func Replay(ctx context.Context, cfg ReplayConfig) *granaryv1.RestoreBackupResponse {
+	r := replayer{newJob(cfg.Config), cfg}
+	if err := r.replayTenant(ctx); err != nil {
+		r.warn("%s: %v", r.result.GetTenant(), err)
+	}
+	return r.result
+}
+
+// repeat lists an item of the tenant and changes it, unless the operator wants it back.
+func (r replayer) repeat(item string, change func() error) {
+	name := strings.TrimSuffix(r.result.GetTenant()+"/"+item, "/")
+	if !r.withhold(name) || r.cfg.DryRun {
+		return
+	}
+	err := change()
+	if e, _ := errors.AsType[*kb.Error](err); err != nil && (e == nil || e.Code != kb.CodeNotFound) { // it may have gone with its archive or file
+		r.result.Withheld = r.result.GetWithheld()[:len(r.result.GetWithheld())-1]
+		r.warn("%s: %v", name, err)
+	}
+}
+
+func (r replayer) repeatInTenant(ctx context.Context, item string, call *nodev1.TenantCall) {
+	r.repeat(item, func() error {
+		_, err := r.askTenant(ctx, "", call)
+		return err
+	})
+}
+
+func (r replayer) replayTenant(ctx context.Context) error {
+	id := journal.Identity{Kind: grain.KindTenant, Tenant: r.tenant(), ID: r.tenant()}
+	present, err := r.readTenant(ctx, r.To)
+	if kb.Is(err, kb.ReasonTenantNotFound) {
+		return nil
+	}
+	first, firstErr := r.To.Events(ctx, id, 0, 1)
+	if err = cmp.Or(err, firstErr, r.compareReceipts(ctx, r.To, r.From)); err != nil || len(first) == 0 {
+		return err
+	}
+	newer, err := r.readTenant(ctx, r.From)
+	if err != nil && !kb.Is(err, kb.ReasonTenantNotFound) {
+		return err
+	}
+	if newer.Since().After(first[0].Time) { // it was erased after the restored tenant was created
+		r.revoke(ctx, &tenant.DeleteRequested{})
+		return nil
+	}
+	var missed []kb.Event
+	if _, err := r.eachMissed(ctx, id, func(_ time.Time, e kb.Event) { missed = append(missed, e) }); err != nil {
+		return err
+	}
+	err = errors.Join(r.replayContent(ctx, present, missed), r.eraseConversations(ctx))
+	for _, e := range present.MissedRevocations(newer, missed) { // last, because a suspended tenant refuses writes
+		r.revoke(ctx, e)
+	}
+	return err
+}
+
+func (r replayer) replayContent(ctx context.Context, present *tenant.Tenant, missed []kb.Event) (err error) {
+	for _, e := range missed {
+		switch e := e.(type) {
+		case *tenant.KBUnregistered:
+			if present.ListsUID(e.ID, e.UID) {
+				r.repeatInKnowledgeBase(ctx, e.ID, wire.KBName(e.ID), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
+					Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
+			}
+		case *tenant.FileDeleteRequested:
+			rows, readErr := r.To.Files(ctx, r.tenant(), []string{e.ID})
+			if err = cmp.Or(err, readErr); len(rows) > 0 {
+				r.repeatInTenant(ctx, "files/"+e.ID, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: &granaryv1.DeleteFileRequest{Name: e.ID}}})
+			}
+		}
+	}
+	entries, _ := present.List("", math.MaxInt)
+	for _, entry := range entries {
+		err = errors.Join(err, r.replayKnowledgeBase(ctx, entry.ID))
+	}
+	return err
+}
+
+// revoke makes the call that leads to an event of [tenant.Tenant.MissedRevocations].
+func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
+	item, call := "", &nodev1.TenantCall{}
+	switch e := revocation.(type) {
+	case *tenant.KeyRevoked:
+		item, call.Operation = "apiKeys/"+e.ID, &nodev1.TenantCall_RevokeKey{RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID}}
+	case *tenant.WebhookRemoved:
+		item, call.Operation = "webhooks/"+e.ID, &nodev1.TenantCall_DeleteWebhook{DeleteWebhook: &granaryv1.DeleteWebhookRequest{Name: e.ID}}
+	case *tenant.RoleUnbound:
+		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{
+			Subject: e.Binding.Subject, Workspace: e.Binding.Grant.Workspace, KnowledgeBase: e.Binding.Grant.KnowledgeBase}}
+	case *tenant.RoleBound:
+		g := e.Binding.Grant
+		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{Subject: e.Binding.Subject,
+			Grant: &granaryv1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments}}}
+	case *tenant.GroupChanged:
+		item, call.Operation = "groups/"+e.ID, &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{Group: e.ID, Add: e.Add, Remove: e.Remove}}
+	case *tenant.Suspended:
+		item, call.Operation = "access", &nodev1.TenantCall_SuspendTenant{SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: e.Reason}}
+	case *tenant.DeleteRequested:
+		call.Operation = &nodev1.TenantCall_DeleteTenant{DeleteTenant: &granaryv1.DeleteTenantRequest{UndeleteFor: durationpb.New(max(0, time.Until(e.PurgeAt)))}}
+	}
+	r.repeatInTenant(ctx, item, call)
+}
+
+func (r replayer) eraseConversations(ctx context.Context) error {
+	for target := range r.erased {
+		if !strings.HasPrefix(target, "endUsers/") {
+			continue
+		}
+		keys, err := r.cfg.Conversations.ListEntries(ctx, r.tenant(), r.cfg.ConversationPrefix(target))
+		if err != nil {
+			return err
+		}
+		for _, key := range keys {
+			r.repeat(target, func() error {
+				if err := (answertext.Store{Entries: r.cfg.Conversations, Tenant: r.tenant()}).Delete(ctx, key); err != nil {
+					return err
+				}
+				return r.cfg.Conversations.DeleteEntry(ctx, r.tenant(), key)
+			})
+		}
+	}
+	return nil
+}
+
+// eachMissed visits the events of the backup that follow the last one that the cluster has too, and returns that one's
+// number. Journals without a common event belong to different incarnations, and nothing is visited.
+func (r replayer) eachMissed(ctx context.Context, id journal.Identity, visit func(time.Time, kb.Event)) (int64, error) {
+	owner, err := r.From.Owner(ctx, id)
+	if errors.Is(err, journal.ErrNotFound) {
+		return 0, nil
+	}
+	var common journal.Chain
+	sort.Search(int(owner.Head-owner.Erased), func(i int) bool {
+		theirs, theirErr := r.From.Events(ctx, id, owner.Erased+int64(i), 1)
+		ours, ourErr := r.To.Events(ctx, id, owner.Erased+int64(i), 1)
+		if err = cmp.Or(err, theirErr, ourErr); len(theirs) == 0 || len(ours) == 0 || !bytes.Equal(theirs[0].Hash, ours[0].Hash) {
+			return true
+		}
+		common = journal.Chain{Seq: ours[0].Seq, Hash: ours[0].Hash}
+		return false
+	})
+	if err != nil || common.Seq == 0 {
+		return 0, err
+	}
+	return common.Seq, replay(ctx, r.From, id, common, func(e journal.Event) error {
+		decoded, err := event.Decode(e.Type, e.Data)
+		if err == nil {
+			visit(e.Time, decoded)
+		}
+		return err
+	})
+}

@@ -1,0 +1,98 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/event"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// repeatInKnowledgeBase makes the calls that change one item, in order.
+func (r replayer) repeatInKnowledgeBase(ctx context.Context, id, item string, calls ...*nodev1.KnowledgeBaseCall) {
+	r.repeat(item, func() (err error) {
+		for i := 0; err == nil && i < len(calls); i++ {
+			_, err = r.askKnowledgeBase(ctx, id, calls[i])
+		}
+		return err
+	})
+}
+
+// replayKnowledgeBase deletes documents, narrows their rules, and erases feedback.
+func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
+	id, deleted := journal.Identity{Kind: grain.KindKB, Tenant: r.tenant(), ID: name}, make(map[string]time.Time)
+	var feedback []int64
+	var last time.Time
+	common, err := r.eachMissed(ctx, id, func(at time.Time, e kb.Event) {
+		switch last = at; e := e.(type) {
+		case *kb.DocumentDeleteRequested:
+			deleted[e.ID] = at
+		case *kb.FeedbackErased:
+			feedback = append(feedback, e.Seqs...)
+		}
+	})
+	if err != nil || last.IsZero() {
+		return err
+	}
+	present, err := r.readKnowledgeBase(ctx, r.To, name)
+	newer, newerErr := r.readKnowledgeBase(ctx, r.From, name)
+	if present == nil || newer == nil {
+		return cmp.Or(err, newerErr)
+	}
+	for d := range present.Documents.All {
+		item, now := wire.DocumentName(name, d.ID), newer.Document(d.ID)
+		switch {
+		case d.State == kb.StateDeleting || d.Created.After(last): // the latter was added after the restore
+		case !deleted[d.ID].Before(d.Created):
+			r.repeatInKnowledgeBase(ctx, name, item, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{
+				DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: item}}})
+		case now != nil:
+			if rule := narrowedRule(present, d, newer, now); rule != nil {
+				r.repeatInKnowledgeBase(ctx, name, item+"/access", setRuleCall(item, rule))
+			}
+		}
+	}
+	for _, seq := range feedback {
+		if seq <= common {
+			err = cmp.Or(err, r.eraseFeedback(ctx, id, seq))
+		}
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+func setRuleCall(document string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall {
+	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
+		Document:   &granaryv1.Document{Name: document, Access: wire.AccessRuleProto(&kb.AccessRule{Allow: rule.Allow, Deny: rule.Deny})},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}}}}}
+}
+
+// eraseFeedback erases one entry, and its query among the unanswered questions.
+func (r replayer) eraseFeedback(ctx context.Context, id journal.Identity, seq int64) error {
+	page, err := r.To.Events(ctx, id, seq-1, 1)
+	if len(page) == 0 {
+		return err
+	}
+	e := page[0]
+	decoded, err := event.Decode(e.Type, e.Data)
+	given, ok := decoded.(*kb.FeedbackGiven)
+	if !ok || given.IsErased() {
+		return err
+	}
+	users := kb.UserIDsOf(given.Author(e.Principal))
+	user := users[max(0, slices.IndexFunc(users, func(id string) bool { return !r.erased[kb.UserTarget(id)].IsZero() }))]
+	r.repeatInKnowledgeBase(ctx, id.ID, kb.UserTarget(user),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteUnanswered{
+			DeleteUnanswered: &granaryv1.DeleteUnansweredQuestionsRequest{Queries: []string{given.Query}}}},
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_EraseFeedback{
+			EraseFeedback: &nodev1.EraseFeedback{Events: []*nodev1.FeedbackEvent{{Revision: seq, DataSha256: journal.DataHash(e.Type, e.Data)}}}}})
+	return nil
+}

@@ -1,0 +1,109 @@
+// Package doctor checks a node's configuration against the real services, and collects the files of a support
+// bundle. Checks of a configuration make their own connections, so they need no running node.
+//
+// Nothing that leaves this package contains a secret or a tenant's text: checks send only fixed probes, a [Redactor]
+// cleans their messages, and [ErrorLog] keeps no free text.
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/pipeline"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// checkTimeout bounds each check.
+const checkTimeout = 15 * time.Second
+
+// A Check tests one thing. It has passed if it reports no problem.
+type Check struct {
+	Name    string
+	Subject string // what is tested; the message of a pass
+	Run     func(context.Context, *Report)
+}
+
+// Report collects the problems that a check finds.
+type Report struct {
+	Check
+	findings []*v1.Finding
+}
+
+func (r *Report) add(severity v1.FindingSeverity, fix, message string) {
+	r.findings = append(r.findings, &v1.Finding{Check: r.Name, Severity: severity, Message: message, Fix: fix})
+}
+
+// Warnf reports something that needs attention soon.
+func (r *Report) Warnf(fix, format string, args ...any) {
+	r.add(v1.FindingSeverity_FINDING_SEVERITY_WARNING, fix, fmt.Sprintf(format, args...))
+}
+
+// Errorf reports something that does not work.
+func (r *Report) Errorf(fix, format string, args ...any) {
+	r.add(v1.FindingSeverity_FINDING_SEVERITY_ERROR, fix, fmt.Sprintf(format, args...))
+}
+
+// Failed reports err, unless it is nil, and tells whether it did.
+func (r *Report) Failed(fix string, err error) bool {
+	switch e, ofService := errors.AsType[*pipeline.Error](err); {
+	case ofService && e.Err != nil:
+		r.Errorf(fix, "%s (%v)", e.Message, e.Err)
+	case ofService:
+		r.Errorf(fix, "%s", e.Message)
+	case errors.Is(err, context.DeadlineExceeded):
+		r.Errorf(fix, "%s: timed out", r.Subject)
+	case err != nil:
+		r.Errorf(fix, "%s: %s", r.Subject, strings.ReplaceAll(err.Error(), journal.ErrUnavailable.Error()+": ", ""))
+	}
+	return err != nil
+}
+
+// Probe returns a check that has one fix for any error.
+func Probe(name, subject, fix string, probe func(context.Context) error) Check {
+	return Check{name, subject, func(ctx context.Context, r *Report) { r.Failed(fix, probe(ctx)) }}
+}
+
+// Run runs checks concurrently.
+func Run(ctx context.Context, checks []Check, redactor Redactor) []*v1.Finding {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	results := make([][]*v1.Finding, len(checks))
+	var running sync.WaitGroup
+	for i, c := range checks {
+		running.Go(func() {
+			r := &Report{Check: c}
+			if c.Run(ctx, r); len(r.findings) == 0 {
+				r.add(v1.FindingSeverity_FINDING_SEVERITY_OK, "", r.Subject)
+			}
+			for _, f := range r.findings {
+				f.Message = redactor.Redact(f.GetMessage())
+			}
+			results[i] = r.findings
+		})
+	}
+	running.Wait()
+	return merge(slices.Concat(results...))
+}
+
+// merge orders findings, and joins those that differ only in their node.
+func merge(findings []*v1.Finding) (out []*v1.Finding) {
+	compare := func(a, b *v1.Finding) int {
+		return cmp.Or(cmp.Compare(a.GetCheck(), b.GetCheck()), cmp.Compare(b.GetSeverity(), a.GetSeverity()), cmp.Compare(a.GetMessage(), b.GetMessage()))
+	}
+	slices.SortStableFunc(findings, compare)
+	for _, f := range findings {
+		if last := len(out) - 1; last >= 0 && compare(out[last], f) == 0 {
+			out[last].Nodes = append(out[last].Nodes, f.GetNodes()...)
+		} else {
+			out = append(out, f)
+		}
+	}
+	return out
+}

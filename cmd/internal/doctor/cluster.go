@@ -1,0 +1,140 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"granary.dev/granary/gateway/service/operator"
+)
+
+const (
+	// maxCallerSkew is generous, because it includes the request's way to the server.
+	maxCallerSkew = 30 * time.Second
+	// nearLimit is the used share of a limit from which it is reported.
+	nearLimit = 0.8
+	// maxTenants bounds the check of limits, which loads the knowledge bases of each tenant.
+	maxTenants     = 100
+	maxActivations = 10_000
+)
+
+// Peer checks both ports of another node. call makes a request to it, over mutual TLS if that is configured.
+func Peer(node operator.ClusterNode, call func(context.Context) error) Check {
+	return Check{"ports", "node " + node.Name, func(ctx context.Context, r *Report) {
+		if node.Gossip == "" {
+			r.Errorf("Check cluster.join and the gossip key, and open cluster.gossip for TCP and UDP.", "gossip does not know node %s", node.Name)
+		} else if err := dial(ctx, node.Gossip); err != nil {
+			r.Errorf("Open cluster.gossip between all nodes for TCP and UDP, and check cluster.advertise.", "the gossip port of node %s is unreachable: %v", node.Name, err)
+		}
+		if err := call(ctx); err != nil {
+			r.Errorf(actorsFix, "the RPC port of node %s is unreachable: %v", node.Name, err)
+		}
+	}}
+}
+
+const actorsFix = "Open cluster.actors between all nodes, and check cluster.advertise and that their certificates have the same CA."
+
+var healthFixes = map[string]string{
+	operator.HealthStoreUnavailable: "Restore the database; see docs/runbooks/database-down.md.",
+	operator.HealthLeaseMissing:     "Check the node's connection to the database, and its CPU load.",
+	operator.HealthUnreachable:      "Restart the node, or repair its network. Its partitions move when its lease expires.",
+	operator.HealthMoving:           "Wait until rebalancing has finished.",
+	operator.HealthHandovers:        "Wait until the hand-off has finished.",
+	operator.HealthDeadLetters:      `List them with "granary cluster dead-letters", and retry or delete them.`,
+	operator.HealthDependencyAway:   "Restore the service; see docs/runbooks/service-unavailable.md.",
+	operator.HealthPaused:           `If this cluster has replaced the original, run "granary cluster resume".`,
+	operator.HealthRewound:          "Review the lost writes; see docs/runbooks/database-rewound.md.",
+}
+
+// checkHealth reports what "granary cluster health" does.
+func (s *Service) checkHealth(ctx context.Context, r *Report) {
+	health, err := s.Cluster.Health(ctx)
+	r.Failed(`Retry with "granary cluster health".`, err)
+	for _, p := range health.Problems {
+		report := r.Warnf
+		if p.State == operator.HealthUnavailable {
+			report = r.Errorf
+		}
+		report(cmp.Or(healthFixes[p.Reason], `Read the node's log. If it lacks a model, run "granary model pull" there.`), "%s: %s", p.Reason, p.Message)
+	}
+}
+
+// checkAdvice reports what "granary cluster advise" does.
+func (s *Service) checkAdvice(ctx context.Context, r *Report) {
+	advice, _, err := s.Cluster.Advice(ctx)
+	if err != nil {
+		r.Warnf("Fix the database first.", "not checked: %s", describeError(err))
+	}
+	for _, a := range advice {
+		r.Warnf(strings.TrimSpace(a.Message+" "+a.Command), "%s: %s", strings.TrimSpace(a.Reason+" "+a.Subject), a.Figure)
+	}
+}
+
+func checkVersions(byNode map[string]string) Check {
+	return Check{"versions", "", func(_ context.Context, r *Report) {
+		versions := slices.Compact(slices.Sorted(maps.Values(byNode)))
+		if r.Subject = "granary " + strings.Join(versions, ", "); len(versions) > 1 {
+			r.Warnf(`Upgrade the remaining nodes; "granary cluster nodes" lists them.`, "the nodes run different versions: %s", r.Subject)
+		}
+	}}
+}
+
+func checkCallerClock(skew time.Duration) Check {
+	return Check{"clocks", "the server's clock agrees with yours", func(_ context.Context, r *Report) {
+		if skew.Abs() > maxCallerSkew {
+			r.Warnf(clockFix, "the server's clock differs from yours by %v", skew.Abs().Round(time.Second))
+		}
+	}}
+}
+
+// checkLimits reports the tenants that near a rate limit or quota.
+func (s *Service) checkLimits(ctx context.Context, r *Report) {
+	tenants, err := s.tenantsToCheck(ctx)
+	if len(tenants) > maxTenants {
+		tenants, r.Subject = tenants[:maxTenants], fmt.Sprintf("none of the %d most recently used tenants is near a limit", maxTenants)
+	}
+	for _, tenant := range tenants {
+		quotas, quotaErr := s.Quotas(ctx, tenant)
+		err = cmp.Or(err, quotaErr)
+		for _, q := range quotas {
+			isQueue := q.GetMetric() == "concurrent_processing" // it delays work, and refuses none
+			if !isQueue && q.GetLimit() > 0 && float64(q.GetUsed()) >= nearLimit*float64(q.GetLimit()) {
+				r.Warnf(`Raise its tier or this limit with "granary tenant update `+tenant+`".`, "tenant %s has used %d of %d %s",
+					tenant, q.GetUsed(), q.GetLimit(), strings.TrimSuffix(q.GetMetric()+" in "+q.GetKnowledgeBase(), " in "))
+			}
+		}
+	}
+	if err != nil {
+		r.Warnf("Fix the other findings, and retry.", "not all tenants were checked: %s", describeError(err))
+	}
+}
+
+// tenantsToCheck returns up to one more than maxTenants, those in recent use first.
+func (s *Service) tenantsToCheck(ctx context.Context) (tenants []string, err error) {
+	stored, err := s.Tenants.TenantIDs(ctx, "", maxTenants+1)
+	if len(stored) <= maxTenants {
+		return stored, err
+	}
+	query := operator.ActivationQuery{Limit: maxActivations, SkipVacant: true}
+	if !s.Shared {
+		query.Node = s.Self
+	}
+	active, err := s.Cluster.Activations(ctx, query)
+	slices.SortFunc(active.Items, func(a, b operator.ClusterActivation) int { return cmp.Compare(a.Idle, b.Idle) })
+	add := func(tenant string) {
+		if len(tenants) <= maxTenants && !slices.Contains(tenants, tenant) {
+			tenants = append(tenants, tenant)
+		}
+	}
+	for _, a := range active.Items {
+		add(a.Tenant)
+	}
+	for _, tenant := range stored {
+		add(tenant)
+	}
+	return tenants, err
+}

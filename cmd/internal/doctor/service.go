@@ -1,0 +1,91 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"granary.dev/granary/cluster"
+	"granary.dev/granary/gateway/service/operator"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Service implements granary.v1.DoctorService: it asks every node, and adds the checks of the whole cluster.
+type Service struct {
+	Self     string // this node's name
+	Shared   bool   // it has a database that others may share
+	Cluster  operator.Cluster
+	Tenants  operator.TenantDirectory
+	Redactor Redactor
+	// Nodes lists the running nodes, and Ask calls [Node.Serve] on one of them.
+	Nodes  func() []operator.ClusterNode
+	Ask    func(ctx context.Context, node string, req *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error)
+	Quotas func(ctx context.Context, tenant string) ([]*v1.Quota, error)
+}
+
+// Diagnose implements the service.
+func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
+	nodes, versions := s.Nodes(), make(map[string]string)
+	results := make([][]*v1.Finding, len(nodes)+1)
+	var asking sync.WaitGroup
+	for i, node := range nodes {
+		versions[node.Name] = cmp.Or(node.Version, "unknown")
+		asking.Go(func() { results[i] = s.diagnoseNode(ctx, node.Name) })
+	}
+	checks := []Check{{"health", "no problems", s.checkHealth}, {"limits", "no tenant is near a limit", s.checkLimits}, checkVersions(versions)}
+	if s.Shared {
+		checks = append(checks, Check{"advice", "no recommendations", s.checkAdvice})
+	}
+	if req.GetClientTime() != nil {
+		checks = append(checks, checkCallerClock(time.Since(req.GetClientTime().AsTime())))
+	}
+	results[len(nodes)] = Run(ctx, checks, s.Redactor)
+	asking.Wait()
+	return &v1.DiagnoseResponse{Findings: merge(slices.Concat(results...)), Versions: versions}, ctx.Err()
+}
+
+func (s *Service) diagnoseNode(ctx context.Context, node string) []*v1.Finding {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout+dialTimeout)
+	defer cancel()
+	diagnosis, err := s.Ask(ctx, node, &nodev1.DiagnoseNode{})
+	r := Report{Check: Check{Name: "ports"}, findings: diagnosis.GetFindings()}
+	if isEarlierRelease(err) {
+		r.Name = "versions"
+		r.Warnf("Upgrade the node.", "not checked, because the node's release has no doctor")
+	} else if err != nil {
+		r.Errorf(actorsFix, "not checked, because the node does not answer")
+	}
+	for _, f := range r.findings {
+		f.Nodes = []string{node}
+	}
+	return r.findings
+}
+
+func isEarlierRelease(err error) bool {
+	e, ok := errors.AsType[*cluster.Error](err)
+	return ok && e.Reason == cluster.ReasonMalformed
+}
+
+// GetDiagnosticFile implements the service.
+func (s *Service) GetDiagnosticFile(ctx context.Context, req *v1.GetDiagnosticFileRequest) (*v1.GetDiagnosticFileResponse, error) {
+	node := cmp.Or(strings.TrimPrefix(req.GetNode(), "nodes/"), s.Self)
+	if !slices.ContainsFunc(s.Nodes(), func(n operator.ClusterNode) bool { return n.Name == node }) {
+		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "Node %q does not exist.", node)
+	}
+	diagnosis, err := s.Ask(ctx, node, &nodev1.DiagnoseNode{File: req})
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case isEarlierRelease(err) || diagnosis.GetFailure() != "":
+		return nil, kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonNodeState, "Node %s cannot write %s: %s.", node, req.GetFile(), cmp.Or(diagnosis.GetFailure(), "it runs an earlier release"))
+	case err != nil:
+		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "Node %s is not responding.", node).After(time.Second)
+	}
+	return &v1.GetDiagnosticFileResponse{Data: diagnosis.GetFile()}, nil
+}

@@ -1,0 +1,98 @@
+package doctor
+
+import (
+	"bytes"
+	"context"
+	"image"
+	"image/png"
+	"log/slog"
+
+	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/hub"
+	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/rerank"
+)
+
+// probeText is what checks send in place of a document or a query.
+const probeText = "This is a connection test."
+
+// Embedding embeds one text, which also checks the number of dimensions.
+func Embedding(cfg embed.RemoteConfig) Check {
+	return Probe("models", "embedding service", "Start the service, or correct embedding.url, model, dims and api_key_file.", func(ctx context.Context) error {
+		remote, err := embed.NewRemote(cfg)
+		if err == nil {
+			defer remote.Close()
+			_, err = remote.Query(ctx, embed.Input{Text: probeText})
+		}
+		return err
+	})
+}
+
+// Reranking scores one text.
+func Reranking(cfg rerank.Config) Check {
+	return Probe("models", "reranking service", "Start the service, or correct rerank.url, model and api_key_file.", func(ctx context.Context) error {
+		cfg.Log, cfg.Timeout = slog.New(slog.DiscardHandler), checkTimeout
+		reranker, err := rerank.New(cfg)
+		if err == nil {
+			defer reranker.Close()
+			_, err = reranker.Scores(ctx, probeText, []string{probeText})
+		}
+		return err
+	})
+}
+
+// LocalModel finds a downloaded model and, with load, loads it. A running node has no memory for a second copy.
+func LocalModel(cache hub.Cache, name string, load bool) Check {
+	return Probe("models", "model "+name, "Run: granary model pull "+name, func(context.Context) error {
+		m, err := cache.Find(name)
+		if err != nil || !load {
+			return err
+		}
+		loaded, err := m.Open(1)
+		if err != nil {
+			return err
+		}
+		return loaded.Close()
+	})
+}
+
+// LLM has the language model write one short answer.
+func LLM(cfg answer.Config) Check {
+	return Probe("llm", "language model "+cfg.Model, "Start the service, or correct answers.url, model and api_key_file.", func(ctx context.Context) error {
+		writer, err := answer.New(cfg)
+		if err == nil {
+			defer writer.Close()
+			_, err = writer.Write(ctx, answer.Question{Text: "What is this? Answer in three words.", Passages: []answer.Passage{{Text: probeText}}},
+				func(answer.Statement) error { return nil })
+		}
+		return err
+	})
+}
+
+// OCR recognizes a blank image. open returns no recognizer if none is installed.
+func OCR(open func() (_ parse.Recognizer, closeIt func(), _ error)) Check {
+	const fix = "Install tesseract-ocr and the data for ocr.languages, or correct ocr.url. To do without OCR, set ocr.provider to none."
+	return Check{"ocr", "OCR", func(ctx context.Context, r *Report) {
+		recognizer, closeIt, err := open()
+		if r.Failed(fix, err) {
+			return
+		}
+		defer closeIt()
+		if recognizer == nil {
+			r.Warnf(fix, "tesseract is not installed, so scans and images cannot be indexed")
+			return
+		}
+		var blank bytes.Buffer
+		if err = png.Encode(&blank, image.NewGray(image.Rect(0, 0, 64, 64))); err == nil {
+			_, err = recognizer.Recognize(ctx, parse.Picture{Data: blank.Bytes(), Pages: 1})
+		}
+		r.Failed(fix, err)
+	}}
+}
+
+// Issuer fetches an issuer's signing keys.
+func Issuer(cfg auth.IssuerConfig) Check {
+	return Probe("issuers", "signing keys of "+cfg.Issuer, "Correct jwks_url, jwks_file or discovery in auth.issuers, and allow this machine to reach the issuer.", cfg.Probe)
+}

@@ -1,0 +1,115 @@
+package doctor
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"granary.dev/granary/internal/s3"
+	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/postgres"
+	"granary.dev/granary/storage/qdrant"
+	"granary.dev/granary/storage/redis"
+)
+
+const (
+	maxClockSkew = 2 * time.Second
+	clockFix     = "Synchronize the clocks with NTP. Tokens, retention and backup names depend on them."
+	bucketFix    = "Check bucket.url, the bucket's name, and that the access key may list, read, write and delete."
+)
+
+// Database checks PostgreSQL, and compares this machine's clock with its clock.
+func Database(url postgres.Secret) Check {
+	return Check{"database", "PostgreSQL", func(ctx context.Context, r *Report) {
+		in, err := postgres.Inspect(ctx, postgres.Config{URL: url})
+		if r.Failed("Check that store names the running primary, with the right database, login and password.", err) {
+			return
+		}
+		r.Subject = "PostgreSQL takes writes, and its clock agrees"
+		if !in.Durable {
+			r.Warnf("Set fsync = on.", "PostgreSQL runs with fsync off, so a power failure can lose acknowledged writes")
+		}
+		if in.Version < postgres.MinVersion {
+			r.Errorf("Upgrade PostgreSQL.", "PostgreSQL %d is older than %d", in.Version, postgres.MinVersion)
+		}
+		if skew := max(in.Asked.Sub(in.Time), in.Time.Sub(in.Answered)); skew > maxClockSkew {
+			r.Name = "clocks"
+			r.Warnf(clockFix, "the clock differs from PostgreSQL's by %v", skew.Round(time.Second))
+		}
+	}}
+}
+
+// Bucket lists a bucket, and writes, reads and deletes a small object in it.
+func Bucket(name, location string, open func() (*s3.Client, error)) Check {
+	return Probe(name, location, bucketFix, func(ctx context.Context) error {
+		client, err := open()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		key := "doctor-" + rand.Text()
+		if err = client.List(ctx, key, func([]s3.Object) error { return nil }); err == nil {
+			err = client.Put(ctx, key, []byte(probeText))
+		}
+		if err != nil {
+			return err
+		}
+		body, _, err := client.Get(ctx, key)
+		if err == nil {
+			err = body.Close()
+		}
+		return errors.Join(err, client.Delete(ctx, key))
+	})
+}
+
+// BucketStatus reports the check of "granary cluster bucket status".
+func BucketStatus(location string, check func(context.Context) (warnings []string, err error)) Check {
+	return Check{"bucket", location, func(ctx context.Context, r *Report) {
+		warnings, err := check(ctx)
+		r.Failed(bucketFix, err)
+		for _, w := range warnings {
+			r.Warnf("See docs/guides/object-storage.md.", "%s", w)
+		}
+	}}
+}
+
+// BackupAge checks that a schedule keeps up.
+func BackupAge(s *backup.Schedule) Check {
+	const fix = `Run "granary backup run" to see the cause; see docs/runbooks/backup-stale.md.`
+	return Check{"backups", "the newest backup is recent", func(_ context.Context, r *Report) {
+		if created := s.Status().Newest.Created; created.IsZero() {
+			r.Warnf(fix, "there is no scheduled backup yet")
+		} else if time.Since(created) > 2*s.Every {
+			r.Warnf(fix, "the newest backup is from %s", created.Format(time.RFC3339))
+		}
+	}}
+}
+
+// Redis logs in to Redis.
+func Redis(config func() (redis.Config, error)) Check {
+	return Probe("redis", "Redis", "Start Redis, or correct redis.addresses, redis.password_file and redis.tls.", func(ctx context.Context) error {
+		cfg, err := config()
+		if err != nil {
+			return err
+		}
+		cfg.Timeout = checkTimeout
+		client, err := redis.Open(cfg)
+		if err != nil {
+			return err
+		}
+		return errors.Join(client.Reach(ctx), client.Close())
+	})
+}
+
+// Qdrant lists the collections.
+func Qdrant(cfg qdrant.Config) Check {
+	return Probe("qdrant", "Qdrant", "Start Qdrant, or correct qdrant.url (its gRPC port) and qdrant.api_key_file.", func(ctx context.Context) error {
+		cfg.Timeout = checkTimeout
+		store, err := qdrant.Open(cfg)
+		if err != nil {
+			return err
+		}
+		return errors.Join(store.Ping(ctx), store.Close())
+	})
+}

@@ -1,0 +1,96 @@
+package node_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T) {
+	t.Parallel()
+	const docs = "knowledgeBases/farm/documents/"
+	w, ctx, model := newBackupWorld(t), t.Context(), answertest.Start(t, "")
+	s := w.start("", answeredBy(model))
+	w.populate(s)
+	s.CreateKB(t, "barn")
+	w.admin(s, "erased").CreateKB(t, "secrets")
+	w.admin(s, "suspended").CreateKB(t, "secrets")
+	bind := func(subject, role string) {
+		w.must(s.Access.SetRoleBinding(ctx, &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{Subject: subject, Grant: &v1.AccessGrant{Role: role}}}))
+	}
+	bind("carol", "admin")
+	leaked := ok(s.Access.CreateApiKey(ctx, &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: "viewer"}}}))(t)
+	w.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u1", "user:u2"}}))
+	user := mint(t, s.URL, s.Clients, &v1.TokenScope{KnowledgeBases: []string{"farm"}, User: "u1"})
+	w.must(user.Search.GiveFeedback(ctx, &v1.GiveFeedbackRequest{KnowledgeBase: "farm", Feedback: &v1.Feedback{Kind: v1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "sick leave"}}))
+	model.Say("In a silo [1].")
+	w.must(ask(ctx, user, &v1.AskRequest{KnowledgeBase: "farm", Question: "Where is grain kept?", Store: true}))
+	older := w.create(s)
+
+	for _, id := range []string{"mill", "tractor"} {
+		w.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + id}))
+	}
+	w.must(s.Documents.UpdateDocument(ctx, &v1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+		Document: &v1.Document{Name: docs + "silo", Access: &v1.AccessRule{Allow: []*v1.AllowList{{Principals: []string{"user:ada"}}}}}}))
+	w.must(s.Files.DeleteFile(ctx, &v1.DeleteFileRequest{Name: w.file}))
+	w.must(s.KBs.DeleteKnowledgeBase(ctx, &v1.DeleteKnowledgeBaseRequest{Name: "barn"}))
+	w.must(s.Access.RevokeApiKey(ctx, &v1.RevokeApiKeyRequest{Name: leaked.GetApiKey().GetName()}))
+	w.must(s.Access.RemoveRoleBinding(ctx, &v1.RemoveRoleBindingRequest{Subject: "bob"}))
+	bind("carol", "viewer")
+	w.must(s.Webhooks.DeleteWebhook(ctx, &v1.DeleteWebhookRequest{Name: ok(s.Webhooks.ListWebhooks(ctx, &v1.ListWebhooksRequest{}))(t).GetWebhooks()[0].GetName()}))
+	w.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u2"}}))
+	w.must(s.Erasures.EraseEndUser(ctx, &v1.EraseEndUserRequest{User: "u1"}))
+	w.must(s.Operator.Admin.SuspendTenant(ctx, &v1.SuspendTenantRequest{Name: "suspended"}))
+	w.must(s.Operator.Admin.DeleteTenant(ctx, &v1.DeleteTenantRequest{Name: "erased", UndeleteFor: durationpb.New(0)}))
+	nodetest.Await(t, "the tenant is erased", func() bool { return s.Logged("tenant erased") })
+	newer, ledger, data := w.create(s), filepath.Join(t.TempDir(), "ledger"), t.TempDir()
+	w.run(s, "create", "--ledger", ledger)
+	if out := w.run(s, "replay", older, "--yes"); strings.Contains(out, "tenants/") {
+		t.Errorf("an older backup changed something: %s", out)
+	}
+	w.expectFailure(s, "is a ledger", "restore", ledger, "--kb", "farm", "--as", "copy")
+	w.expectFailure(nil, "is a ledger", "restore", ledger, "--data", data, "--master-key-file", w.masterKey)
+	w.expectFailure(w.start(""), "another store", "replay", ledger)
+
+	w.run(nil, "restore", older, "--data", data, "--master-key-file", w.masterKey)
+	s = w.start(data)
+	s.Settle(t, s.AddText(t, "farm", "later", "Added after the restore.").GetName())
+	bind("dave", "editor")
+	listed := w.run(s, "replay", newer)
+	if got := ok(s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}))(t); len(got.GetFeedback())*len(got.GetConversations()) == 0 || !strings.Contains(listed, docs+"mill") {
+		t.Fatalf("a dry run left %v, and listed %s", got, listed)
+	}
+	w.run(s, "replay", ledger, "--yes", "--master-key-file", w.masterKey, "--bring-back", "tenants/dev/"+docs+"tractor")
+
+	nodetest.Await(t, "the key is revoked, and the tenants are erased and suspended", func() bool {
+		_, keyErr := nodetest.Dial(t, s.URL, leaked.GetSecret()).Access.WhoAmI(ctx, &v1.WhoAmIRequest{})
+		_, tenantErr := w.admin(s, "suspended").KBs.GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: "secrets"})
+		return keyErr != nil && tenantErr != nil && s.Logged("tenant erased")
+	})
+	w.awaitReceipts(s.Clients, 5)
+	var left []string
+	for _, d := range ok(nodetest.Dial(t, s.URL, w.apiKey).Documents.ListDocuments(ctx, &v1.ListDocumentsRequest{Parent: "farm"}))(t).GetDocuments() {
+		left = append(left, d.GetDisplayName())
+	}
+	for _, b := range ok(s.Access.ListRoleBindings(ctx, &v1.ListRoleBindingsRequest{}))(t).GetBindings() {
+		left = append(left, b.GetSubject()+"="+b.GetGrant().GetRole())
+	}
+	if slices.Sort(left); strings.Join(left, " ") != "carol=viewer dave=editor large later tractor" {
+		t.Errorf("a viewer's documents, and the roles: %v", left)
+	}
+	if got := ok(s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}))(t).String() + ok(s.Webhooks.ListWebhooks(ctx, &v1.ListWebhooksRequest{}))(t).String(); got != "" {
+		t.Errorf("the end user or the webhook is back: %s", got)
+	}
+	if out := w.run(s, "replay", newer); strings.Count(out, "tenants/") != 1 {
+		t.Errorf("a second replay lists more than the tractor: %s", out)
+	}
+	w.expectAuditVerifies(s.Clients)
+}

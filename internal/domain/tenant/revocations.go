@@ -1,0 +1,73 @@
+package tenant
+
+import (
+	"maps"
+	"slices"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// MissedRevocations returns the revocations that a restored tenant lacks. newer is the tenant in a newer backup, and
+// missed are the events that only it has. What those events did not touch stays, and so do later changes to it.
+func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event {
+	var out []kb.Event
+	var roles []Binding
+	members := make(map[string][]string) // that were added or removed, by group
+	for _, event := range missed {
+		switch e := event.(type) {
+		case *KeyRevoked:
+			out = append(out, t.RevokeKey(e.ID)...)
+		case *WebhookRemoved:
+			out = append(out, t.DeleteWebhook(e.ID)...)
+		case *RoleBound:
+			roles = append(roles, e.Binding)
+		case *RoleUnbound:
+			roles = append(roles, e.Binding)
+		case *GroupChanged:
+			members[e.ID] = append(append(members[e.ID], e.Add...), e.Remove...)
+		case *GroupDeleted:
+			members[e.ID] = append(members[e.ID], t.groups.members[e.ID]...)
+		}
+	}
+	slices.SortFunc(roles, compareBindings)
+	for _, b := range t.bindings {
+		if _, touched := slices.BinarySearchFunc(roles, b, compareBindings); touched {
+			out = append(out, newer.reduce(b)...)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(members)) { // a new member of a denied group is a revocation too
+		touched, have, want := slices.Compact(slices.Sorted(slices.Values(members[id]))), t.groups.members[id], newer.groups.members[id]
+		e := &GroupChanged{ID: id, Add: without(without(touched, have), without(touched, want)), Remove: without(without(touched, want), without(touched, have))}
+		if len(e.Add)+len(e.Remove) > 0 {
+			out = append(out, e)
+		}
+	}
+	if hasEvent[*Suspended](missed) && newer.lifecycle.Suspended && !t.lifecycle.Suspended {
+		out = append(out, &Suspended{Reason: newer.SuspendReason()})
+	}
+	if hasEvent[*DeleteRequested](missed) && !newer.PurgeAt().IsZero() && t.PurgeAt().IsZero() {
+		out = append(out, &DeleteRequested{PurgeAt: newer.PurgeAt()})
+	}
+	return out
+}
+
+// reduce returns the event that limits another tenant's binding to what this one grants, if it exceeds that.
+func (t *Tenant) reduce(b Binding) []kb.Event {
+	at, found := slices.BinarySearchFunc(t.bindings, b, compareBindings)
+	switch {
+	case found && t.bindings[at].includes(b):
+		return nil
+	case found && b.includes(t.bindings[at]):
+		return []kb.Event{&RoleBound{Binding: t.bindings[at]}}
+	}
+	return []kb.Event{&RoleUnbound{Binding: b}}
+}
+
+// includes reports whether b grants at least what another binding of its subject and scope does.
+func (b Binding) includes(other Binding) bool {
+	return b.Group == other.Group && b.Grant.Role.Covers(other.Grant.Role) && (b.Grant.seesAll() || !other.Grant.seesAll())
+}
+
+func hasEvent[E kb.Event](events []kb.Event) bool {
+	return slices.ContainsFunc(events, func(e kb.Event) bool { _, is := e.(E); return is })
+}

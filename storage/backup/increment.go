@@ -1,0 +1,206 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+)
+
+const (
+	// recheckAfter is how long a pack is reused without being read back.
+	recheckAfter = 7 * 24 * time.Hour
+	// A table's packs below smallPack bytes are merged once there are more than maxSmallPacks.
+	smallPack     = packTarget / 16
+	maxSmallPacks = 16
+	// A backup stops compacting after 1/compactionShare of its data.
+	compactionShare = 100
+)
+
+// isDerived reports whether incremental backups omit a table. Index snapshots are encrypted anew after any
+// change, and a knowledge base rebuilds its index from the chunks.
+func isDerived(table string) bool { return table == "indexes" || table == "index_parts" }
+
+// increment stores the rows that the previous backup lacks in new packs.
+type increment struct {
+	ctx  context.Context
+	to   Destination
+	log  *slog.Logger
+	base []packRef // of the previous backup, as far as they can be reused
+
+	// Of the current table.
+	packs  []pack
+	known  []recordRef // the records of base, ordered by key
+	open   *packWriter
+	key    recordKey // of the current record
+	reused bool      // the current record is in base
+	fresh  bool      // none of its rows is written yet
+	row    []byte
+
+	created map[string]bool // paths of the new packs
+	written int64
+}
+
+type recordRef struct{ pack, record uint32 }
+
+// setBase chooses which packs of the previous backup to reuse. The rows of the others are copied again, which
+// replaces damaged packs and compacts wasteful ones.
+func (inc *increment) setBase(previous []packRef) error {
+	sizes, err := inc.to.listData(inc.ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range withoutWasteful(previous) {
+		var err error
+		if sizes[p.Path+packSuffix] != p.Bytes {
+			err = damaged(p.Path + packSuffix)
+		} else if time.Since(p.Checked) > recheckAfter {
+			p.Checked, err = time.Now().UTC().Truncate(time.Second), p.check(inc.ctx, inc.to)
+		}
+		if err == nil {
+			inc.base = append(inc.base, p)
+		} else if !inc.tolerate(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// tolerate reports whether err means that earlier backups are damaged, and logs it then.
+func (inc *increment) tolerate(err error) bool {
+	if !errors.Is(err, ErrInvalid) {
+		return false
+	}
+	inc.log.Error("earlier backups are damaged; the new backup copies their data again", "error", err)
+	return true
+}
+
+// withoutWasteful drops packs that are mostly unused or too small, those first that cost least to copy.
+func withoutWasteful(packs []packRef) []packRef {
+	var budget int64
+	small := make(map[string]int)
+	for _, p := range packs {
+		if budget += p.LiveBytes; p.Bytes < smallPack {
+			small[p.table.Name]++
+		}
+	}
+	budget /= compactionShare
+	dropped := make(map[string]bool)
+	for _, p := range slices.SortedFunc(slices.Values(packs), func(a, b packRef) int { return cmp.Compare(a.LiveBytes, b.LiveBytes) }) {
+		isSparse := 2*p.LiveBytes < p.Bytes && budget > 0 // may exceed the budget, or it would stay forever
+		if isSparse || p.Bytes < smallPack && small[p.table.Name] > maxSmallPacks && p.LiveBytes <= budget {
+			dropped[p.Path], budget = true, budget-p.LiveBytes
+		}
+	}
+	return slices.DeleteFunc(packs, func(p packRef) bool { return dropped[p.Path] })
+}
+
+// startTable loads the keys that the previous backup has for a table.
+func (inc *increment) startTable(t Table) error {
+	for _, p := range inc.base {
+		if p.table.Name != t.Name || !slices.Equal(p.table.Columns, t.Columns) {
+			continue
+		}
+		keys, err := p.readKeys(inc.ctx, inc.to)
+		if err != nil && !inc.tolerate(err) {
+			return err
+		}
+		for i := range keys {
+			if p.Live.has(i) {
+				inc.known = append(inc.known, recordRef{uint32(len(inc.packs)), uint32(i)})
+			}
+		}
+		p.Live, p.LiveBytes = nil, 0
+		inc.packs = append(inc.packs, pack{p, keys})
+	}
+	slices.SortFunc(inc.known, func(a, b recordRef) int { return inc.compareKey(a, inc.packs[b.pack].keys[b.record].key) })
+	return nil
+}
+
+func (inc *increment) compareKey(r recordRef, key recordKey) int {
+	return bytes.Compare(inc.packs[r.pack].keys[r.record].key[:], key[:])
+}
+
+// startRecord looks a record up by its first row, and sets reused. The first part identifies a blob, because a
+// blob changes only by being encrypted again. For a blob in a bucket, that part is the pointer to its object.
+func (inc *increment) startRecord(first []any) (err error) {
+	if inc.row, err = appendRow(inc.row[:0], first, nil); err != nil {
+		return err
+	}
+	sum := sha256.Sum256(inc.row)
+	inc.key, inc.reused, inc.fresh = recordKey(sum[:]), false, true
+	if at, found := slices.BinarySearchFunc(inc.known, inc.key, inc.compareKey); found {
+		p, i := &inc.packs[inc.known[at].pack], int(inc.known[at].record)
+		if inc.reused = !p.Live.has(i); inc.reused {
+			p.Live.add(i)
+			p.LiveBytes += int64(p.keys[i].size)
+		}
+	}
+	return nil
+}
+
+// preventReuse hides the current record from later backups. No row of it may be written yet.
+func (inc *increment) preventReuse() { _, _ = rand.Read(inc.key[:]) } // never fails
+
+// writeRow adds a row to the current record.
+func (inc *increment) writeRow(values []any) (err error) {
+	if inc.fresh && (inc.open == nil || inc.open.isFull()) {
+		if err = inc.commitPack(); err == nil {
+			inc.open, err = newPackWriter(inc.ctx, inc.to)
+		}
+	}
+	if err == nil {
+		inc.row, err = appendRow(inc.row[:0], values, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if inc.fresh {
+		inc.open.startRecord(inc.key)
+		inc.fresh = false
+	}
+	return inc.open.writeRow(inc.row)
+}
+
+func (inc *increment) commitPack() error {
+	w := inc.open
+	if inc.open = nil; w == nil {
+		return nil
+	}
+	size, err := w.commit(inc.ctx, inc.to)
+	inc.packs, inc.created[w.Path], inc.written = append(inc.packs, w.pack), true, inc.written+size
+	return err
+}
+
+// endTable returns the packs that hold the table's rows.
+func (inc *increment) endTable() (refs []packRef, err error) {
+	err = inc.commitPack()
+	for _, p := range inc.packs {
+		if p.LiveBytes > 0 {
+			p.KeysSHA256 = p.keys.digest(p.Live)
+			refs = append(refs, p.packRef)
+		}
+	}
+	inc.packs, inc.known, inc.reused, inc.fresh = nil, nil, false, true
+	return refs, err
+}
+
+// abort discards the unfinished pack, if any. Pruning removes the finished ones of a failed backup.
+func (inc *increment) abort() {
+	if inc.open != nil {
+		_ = inc.open.file.Abort() // the backup's error matters more
+	}
+}
+
+// openNewPack is Reader.openPack for a verification that skips the reused packs.
+func (inc *increment) openNewPack(ref packRef) (*packReader, error) {
+	if !inc.created[ref.Path] {
+		return nil, nil
+	}
+	return openPack(inc.ctx, inc.to, ref)
+}
