@@ -50,7 +50,7 @@ func New(d Config) *Grains {
 		offered.Local = models.NewLocal(*d.LocalModels, d.Embedder, d.Format, d.Logger)
 	}
 	g.pipeline = ingest.NewPipeline(ingest.Config{Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, Parser: d.Parser, NewScratch: d.NewScratch, Fetcher: d.Fetcher,
-		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep})
+		Slots: d.Slots, EmbedSlots: d.EmbedSlots, Meters: d.Meters, VerifyFence: g.core.VerifyFence, Tracer: d.Tracer, OnStep: d.OnStep, Format: g.core.Format})
 	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
 		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, OnSearch: d.OnSearch})
 	g.syncs = &sourcesync.Config{Sources: d.Sources, Crawler: d.Sites, Blobs: d.Blobs, Core: g.core, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger}

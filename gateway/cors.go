@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/origin"
 )
 
@@ -14,6 +15,9 @@ const (
 	corsExposed = "ETag, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, OpenAI-Poll-After-Ms, RateLimit, RateLimit-Policy, " +
 		"Retry-After, Retry-After-Ms, WWW-Authenticate, X-Request-Id, X-Should-Retry"
 )
+
+// publicParameter in a URL announces a public key. A preflight request has no credential that would show it.
+const publicParameter = "public"
 
 // cors lets pages of the allowed origins call with Connect and gRPC-Web. Browsers
 // send no cookies here and tokens only from script, so an origin that is not
@@ -26,7 +30,10 @@ func (g *Gateway) cors(next http.Handler) http.Handler {
 			return
 		}
 		preflight := r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
-		allowed := g.originAllowed(origin)
+		allowed, announced := g.originAllowed(origin), r.URL.Query().Has(publicParameter)
+		if token, _ := caller.BearerToken(r.Header.Get("Authorization")); caller.IsPublicKey(token) || preflight && announced {
+			allowed = true // the key's own origins decide
+		}
 		h := w.Header()
 		h.Add("Vary", "Origin")
 		if allowed {
@@ -42,7 +49,7 @@ func (g *Gateway) cors(next http.Handler) http.Handler {
 			h.Add("Vary", "Access-Control-Request-Headers")
 			h.Set("Access-Control-Max-Age", "7200")
 			w.WriteHeader(http.StatusNoContent)
-		case preflight:
+		case preflight, announced && !allowed:
 			w.WriteHeader(http.StatusForbidden)
 		default:
 			if allowed {

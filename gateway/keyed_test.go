@@ -54,6 +54,9 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 			if k := call.GetCreateKey(); k != nil {
 				k.Id, k.Mac = "", nil
 			}
+			if k := call.GetCreatePublicKey(); k != nil {
+				k.Id = ""
+			}
 		}
 		if !proto.Equal(first.msg, second.msg) {
 			t.Errorf("%s asks %v with the field and %v with the header", m.Name(), first.msg, second.msg)
@@ -62,7 +65,7 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 			t.Errorf("%s with two keys: %d", m.Name(), res.StatusCode)
 		}
 	}
-	if checked != 14 {
+	if checked != 16 {
 		t.Errorf("%d RPCs change tenants", checked)
 	}
 }

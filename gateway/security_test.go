@@ -78,6 +78,7 @@ func unaryMethods(t *testing.T) map[string]string {
 
 		"WhoAmI": `{}`, "CreateApiKey": `{"grants":[{"role":"viewer"}]}`, "GetApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "ListApiKeys": `{}`,
 		"RevokeApiKey": `{"name":"aaaaaaaaaaaaaaaa"}`, "SetRoleBinding": `{"binding":{"subject":"bob","grant":{"role":"viewer"}}}`,
+		"CreatePublicKey": handbook, "UpdatePublicKey": `{"name":"aaaaaaaaaaaaaaaa","updateMask":"answersPerDay"}`, "GetAssistant": handbook, "ListFrequentQueries": handbook,
 		"RemoveRoleBinding": `{"subject":"bob"}`, "ListRoleBindings": `{}`, "CreateWorkspace": `{"workspaceId":"legal"}`,
 		"GetWorkspace": `{"name":"legal"}`, "ListWorkspaces": `{}`, "UpdateWorkspace": `{"workspace":{"name":"legal"}}`, "DeleteWorkspace": `{"name":"legal"}`,
 
@@ -168,6 +169,7 @@ func TestRoles_B1(t *testing.T) {
 	admin := map[string]bool{
 		"DeleteKnowledgeBase": true, "UpdateTenantConfig": true, "CreateApiKey": true, "GetApiKey": true, "ListApiKeys": true,
 		"RevokeApiKey": true, "SetRoleBinding": true, "RemoveRoleBinding": true, "ListRoleBindings": true, "CreateWorkspace": true,
+		"CreatePublicKey": true, "UpdatePublicKey": true,
 		"UpdateWorkspace": true, "DeleteWorkspace": true, "ListAuditEvents": true, "GetCheckpoint": true,
 		"CreateWebhook": true, "UpdateWebhook": true, "DeleteWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true, "ResendWebhookDeliveries": true,
 		"CreateConnector": true, "UpdateConnector": true, "DeleteConnector": true, "CheckConnector": true, "PreviewConnector": true,
@@ -181,7 +183,7 @@ func TestRoles_B1(t *testing.T) {
 		"CreateSite": true, "UpdateSite": true, "DeleteSite": true, "RunSite": true, "PreviewSite": true, "RunConnector": true,
 		"CreateDraft": true, "GetDraft": true, "ListDrafts": true, "AddDraftSource": true, "RemoveDraftSource": true, "PreviewDraft": true,
 		"EstimateDraft": true, "CommitDraft": true, "DeleteDraft": true, "ListFeedback": true,
-		"ListUnansweredQuestions": true, "DeleteUnansweredQuestions": true, "ListTestQuestions": true, "SuggestTestQuestions": true,
+		"ListUnansweredQuestions": true, "ListFrequentQueries": true, "DeleteUnansweredQuestions": true, "ListTestQuestions": true, "SuggestTestQuestions": true,
 		"SetTestQuestions": true, "DeleteTestQuestions": true, "CreateTestRun": true, "ListTestRuns": true, "GetTestRun": true,
 		"GetWebhook": true, "ListWebhooks": true, "ListWebhookDeliveries": true,
 		"BatchCreateDocuments": true, "BatchUpsertDocuments": true, "BatchUpdateDocuments": true, "BatchCancelDocuments": true, "CreateFile": true, "DeleteFile": true,

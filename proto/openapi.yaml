@@ -204,6 +204,37 @@ paths:
                 $ref: "#/components/schemas/GetKnowledgeBaseResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.KnowledgeBaseService/GetAssistant:
+    post:
+      tags:
+        - KnowledgeBaseService
+      operationId: getAssistant
+      summary: Returns what a chat shows before its first question
+      description: |-
+        Returns what a chat shows before its first question.
+
+        Errors: NOT_FOUND
+        (KNOWLEDGE_BASE_NOT_FOUND).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetAssistantRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetAssistantResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.KnowledgeBaseService/CheckKnowledgeBase:
     post:
       tags:
@@ -2709,15 +2740,43 @@ paths:
                 $ref: "#/components/schemas/ListUnansweredQuestionsResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/ListFrequentQueries:
+    post:
+      tags:
+        - QualityService
+      operationId: listFrequentQueries
+      summary: Lists up to 100 queries that were searched for in the last 30 days, most frequent first
+      description: |-
+        Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListFrequentQueriesRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListFrequentQueriesResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.QualityService/DeleteUnansweredQuestions:
     post:
       tags:
         - QualityService
       operationId: deleteUnansweredQuestions
-      summary: Removes queries from the list of unanswered questions
+      summary: Removes queries from the lists of unanswered questions and of frequent queries
       description: |-
-        Removes queries from the list of unanswered questions. Queries that are not on the list are
-        ignored.
+        Removes queries from the lists of unanswered questions and of frequent queries. Unknown
+        queries are ignored.
 
         Required role: editor.
       x-granary-role: editor
@@ -3519,6 +3578,72 @@ paths:
             application/json:
               schema:
                 type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessService/CreatePublicKey:
+    post:
+      tags:
+        - AccessService
+      operationId: createPublicKey
+      summary: Makes a knowledge base public, with a key that is meant to be published in a web page
+      description: |-
+        Makes a knowledge base public, with a key that is meant to be published in a web page. The key
+        can do what a scoped token can, but finds only documents without an access rule. List and
+        revoke it like an API key. Deleting the knowledge base revokes it too.
+
+        Errors: NOT_FOUND
+        (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID), RESOURCE_EXHAUSTED (TOO_MANY).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CreatePublicKeyRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CreatePublicKeyResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccessService/UpdatePublicKey:
+    post:
+      tags:
+        - AccessService
+      operationId: updatePublicKey
+      summary: Changes the limits of a public key
+      description: |-
+        Changes the limits of a public key.
+
+        Errors: NOT_FOUND (API_KEY_NOT_FOUND).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpdatePublicKeyRequest"
+            example:
+              name: apiKeys/rmmte5szszkvxxe4
+              limits:
+                answersPerDay: 200
+              updateMask: answersPerDay
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpdatePublicKeyResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.AccessService/CreateScopedToken:
@@ -6223,12 +6348,14 @@ components:
         - `ANSWER_OUTCOME_ANSWERED`: At least one statement has a citation.
         - `ANSWER_OUTCOME_NOT_FOUND`: The search or the LLM found no answer. The hits are the closest matches.
         - `ANSWER_OUTCOME_UNCITED`: The LLM generated text but cited no hit.
+        - `ANSWER_OUTCOME_COURTESY`: The message only said thanks. Nothing was searched, and the LLM was not called.
       type: string
       enum:
         - ANSWER_OUTCOME_UNSPECIFIED
         - ANSWER_OUTCOME_ANSWERED
         - ANSWER_OUTCOME_NOT_FOUND
         - ANSWER_OUTCOME_UNCITED
+        - ANSWER_OUTCOME_COURTESY
     AnswerScore:
       description: The score of one answer, or the sum over a test run.
       type: object
@@ -6317,6 +6444,9 @@ components:
         createScopedTokens:
           description: The key can create scoped tokens without the admin role.
           type: boolean
+        publicKey:
+          $ref: "#/components/schemas/PublicKey"
+          description: Set only for a public key.
     AppendUploadRequest:
       type: object
       properties:
@@ -6391,6 +6521,18 @@ components:
 
             At most 8 KiB in UTF-8.
           type: string
+        instructions:
+          description: |-
+            Replaces the setting assistant.instructions for this answer. A scoped token needs
+            allowInstructions. A public key cannot set it, and its style is ignored.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        wait:
+          description: |-
+            At the limit of concurrent answers, waits up to 5 minutes instead of 30 seconds, and sends
+            messages with only queuePosition meanwhile.
+          type: boolean
         maxTokens:
           description: |-
             Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
@@ -6461,8 +6603,34 @@ components:
           type: array
           items:
             type: string
+        queuePosition:
+          description: "Before found, if the request sets wait: the position in the queue, starting at 1."
+          type: integer
+          format: int32
         answerId:
           description: "With found only, if the request sets store: the id to send as previousAnswerId."
+          type: string
+    AssistantConfig:
+      description: Settings of the chat assistant. They are not part of SearchResponse.applied.
+      type: object
+      properties:
+        instructions:
+          description: |-
+            Instructions that the LLM gets with every question (a system prompt), such as its role and tone.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        greeting:
+          description: |-
+            The text that an empty chat shows.
+
+            At most 1 KiB in UTF-8.
+          type: string
+        starterQuestions:
+          description: |-
+            The questions that an empty chat offers, one per line.
+
+            At most 2 KiB in UTF-8.
           type: string
     AuditErasure:
       description: A journal that was erased up to a sequence number.
@@ -7267,6 +7435,9 @@ components:
         embedding:
           $ref: "#/components/schemas/EmbeddingConfig"
           description: How chunks are embedded.
+        assistant:
+          $ref: "#/components/schemas/AssistantConfig"
+          description: How the chat assistant behaves.
         retrieval:
           $ref: "#/components/schemas/RetrievalConfig"
           description: How searches retrieve and rank chunks.
@@ -7825,6 +7996,37 @@ components:
       properties:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
+    CreatePublicKeyRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        displayName:
+          type: string
+          maxLength: 200
+        filter:
+          description: |-
+            A filter expression, as in TokenScope. It cannot be changed later.
+
+            At most 4 KiB in UTF-8.
+          type: string
+        limits:
+          $ref: "#/components/schemas/PublicKeyLimits"
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    CreatePublicKeyResponse:
+      type: object
+      properties:
+        apiKey:
+          $ref: "#/components/schemas/ApiKey"
     CreateScopedTokenRequest:
       type: object
       required:
@@ -9107,6 +9309,8 @@ components:
                       - BUCKET_NOT_CONFIGURED
                       - BUCKET_UNAVAILABLE
                       - BUSY
+                      - CHAT_BUDGET_LIMIT
+                      - CHAT_DISABLED
                       - CHECKPOINT_NOT_FOUND
                       - CLUSTER_MOVING
                       - CLUSTER_PAUSED
@@ -9808,6 +10012,22 @@ components:
         - FORECAST_METHOD_UNSPECIFIED
         - FORECAST_METHOD_CALENDAR
         - FORECAST_METHOD_TREND
+    FrequentQuery:
+      description: A query and how often it was searched for. Queries are grouped as in UnansweredQuestion.
+      type: object
+      properties:
+        query:
+          description: The query, truncated to 512 bytes.
+          type: string
+        searches:
+          description: Number of searches since the query entered the list.
+          type: string
+          format: int64
+        lastTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     Fusion:
       description: |-
         How hybrid search merges the keyword and semantic rankings.
@@ -10070,6 +10290,32 @@ components:
       properties:
         apiKey:
           $ref: "#/components/schemas/ApiKey"
+    GetAssistantRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    GetAssistantResponse:
+      type: object
+      properties:
+        displayName:
+          description: The display name of the knowledge base.
+          type: string
+        greeting:
+          type: string
+        starterQuestions:
+          type: array
+          items:
+            type: string
+        research:
+          description: "The setting retrieval.research: whether research mode is the default."
+          type: boolean
     GetBucketRequest:
       type: object
     GetBucketResponse:
@@ -10742,6 +10988,16 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Chunk"
+        sections:
+          description: |-
+            The sections that text consists of, in order. Set for web pages whose headings have anchors, and
+            with asYouType.
+          type: array
+          items:
+            $ref: "#/components/schemas/Section"
+        restricted:
+          description: The document has an access rule.
+          type: boolean
         documentTime:
           description: "The document's date: the metadata value that retrieval.dateKey names, or else as in Document."
           type: string
@@ -11691,6 +11947,24 @@ components:
         nextPageToken:
           description: Token for the next page. Empty on the last page.
           type: string
+    ListFrequentQueriesRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+    ListFrequentQueriesResponse:
+      type: object
+      properties:
+        queries:
+          type: array
+          items:
+            $ref: "#/components/schemas/FrequentQuery"
     ListGroupMembersRequest:
       type: object
       required:
@@ -12700,6 +12974,43 @@ components:
       properties:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
+    PublicKey:
+      description: The text and the restrictions of a public key.
+      type: object
+      properties:
+        key:
+          description: "The key, for the widget or as \"Authorization: Bearer ...\". It is not a secret."
+          type: string
+        knowledgeBase:
+          description: Id of the knowledge base.
+          type: string
+        filter:
+          description: Documents that do not match appear not to exist.
+          type: string
+        limits:
+          $ref: "#/components/schemas/PublicKeyLimits"
+    PublicKeyLimits:
+      description: The settings of a public key that can be changed. A visitor is a client address.
+      type: object
+      properties:
+        allowedOrigins:
+          description: "Web origins, as in TokenScope. The server's hosted page is always allowed. Default: any."
+          type: array
+          items:
+            type: string
+          maxItems: 32
+        callsPerMinute:
+          description: "The rate limit of each visitor. Default: 60."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000000
+        answersPerDay:
+          description: "The chat budget of all visitors together, per UTC day. Default: 0, which turns chat off."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 100000000
     Quota:
       description: The usage of one quota or rate limit.
       type: object
@@ -13973,6 +14284,12 @@ components:
             Marks a test search, which is excluded from the knowledge base's analytics and unanswered
             questions.
           type: boolean
+        asYouType:
+          description: |-
+            For search boxes: all hits have their sections, and a last word that no document has is
+            completed from titles, headings or the closest passages, which can cost a second vector
+            operation. Completion is skipped with knowledgeBases or pageSize.
+          type: boolean
         asUser:
           $ref: "#/components/schemas/EndUser"
           description: |-
@@ -14106,6 +14423,21 @@ components:
           description: Why the search failed, for example KNOWLEDGE_BASE_NOT_FOUND. Empty if it succeeded.
           type: string
         errorMessage:
+          type: string
+    Section:
+      description: A part of a hit's text, which ends where the next one starts. Offsets count bytes of Hit.text.
+      type: object
+      properties:
+        start:
+          description: Where the heading starts.
+          type: integer
+          format: int32
+        bodyStart:
+          description: Where the text below the heading starts. It equals start if the heading is in an earlier chunk.
+          type: integer
+          format: int32
+        anchor:
+          description: "The URL fragment of the nearest heading that has one, percent-encoded and without \"#\"."
           type: string
     SetAccessRuleRequest:
       type: object
@@ -14949,6 +15281,9 @@ components:
           items:
             type: string
           maxItems: 32
+        allowInstructions:
+          description: Lets the holder replace the assistant's instructions with AskRequest.instructions.
+          type: boolean
         callsPerMinute:
           description: "The token's rate limit. Default: 120."
           type: integer
@@ -15138,6 +15473,34 @@ components:
       properties:
         knowledgeBase:
           $ref: "#/components/schemas/KnowledgeBase"
+    UpdatePublicKeyRequest:
+      type: object
+      required:
+        - name
+        - updateMask
+      properties:
+        name:
+          description: "Format: apiKeys/{id} or {id}."
+          type: string
+          pattern: ^(apiKeys/)?[a-z0-9]+$
+          minLength: 1
+          maxLength: 40
+        limits:
+          $ref: "#/components/schemas/PublicKeyLimits"
+        updateMask:
+          description: "The limits to update: allowedOrigins, callsPerMinute or answersPerDay."
+          type: string
+          examples:
+            - displayName,config.retrieval.topN
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    UpdatePublicKeyResponse:
+      type: object
+      properties:
+        apiKey:
+          $ref: "#/components/schemas/ApiKey"
     UpdateSiteRequest:
       type: object
       required:
@@ -15651,7 +16014,9 @@ components:
             documents from the caller.
           type: boolean
         answersConfigured:
-          description: The server has an LLM, so AskService.Ask can generate answers.
+          description: |-
+            The server has an LLM, so AskService.Ask can generate answers. False for a public key
+            without a chat budget.
           type: boolean
     Workspace:
       description: A group of knowledge bases.

@@ -96,6 +96,8 @@ type Config struct {
 	Tracer *tracing.Tracer // nil: runs are not traced
 	// OnStep observes the duration of a step, with the id of its trace if that is sampled. It may be nil.
 	OnStep func(step Step, d time.Duration, trace string)
+	// Format returns the stored format that may be written. Nil means the newest.
+	Format func() int
 }
 
 // Pipeline is the state that the runs of a node share: the registry of active runs, and the cost model.

@@ -154,6 +154,9 @@ func (j *Job) split(ctx context.Context, r ParseRequest, vectors vectorSource) (
 	chunks, err := chunk.Split(parsed, j.Options)
 	if err == nil {
 		markdown.SetLayouts(parsed.Blocks, chunks)
+		if format := j.Pipeline.Format; format == nil || format() >= kb.FormatFourth {
+			markdown.SetAnchors(parsed.Anchors, chunks)
+		}
 		j.Pipeline.ObserveStep(ctx, StepParse, start)
 		err = j.attachVectors(ctx, vectors, parsed, chunks)
 	}

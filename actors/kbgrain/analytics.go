@@ -166,6 +166,18 @@ func (g *kbGrain) listUnanswered(c grain.Call, _ *nodev1.KnowledgeBaseCall) {
 	})
 }
 
+func listFrequent(g *kbGrain, c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	searches := g.ensureWork().searchLog.recorder()
+	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {
+		l, err := searches.Read(ctx)
+		out := &granaryv1.ListFrequentQueriesResponse{}
+		for _, q := range l.Frequent() {
+			out.Queries = append(out.Queries, &granaryv1.FrequentQuery{Query: q.Query, Searches: q.Searches, LastTime: wire.Timestamp(q.Last)})
+		}
+		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Frequent{Frequent: out}}, err
+	})
+}
+
 func (g *kbGrain) deleteUnanswered(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
 	g.readAsync(c, func(ctx context.Context, _ journal.Scope) (*nodev1.KnowledgeBaseReply, error) {

@@ -37,6 +37,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		Etag: g.kb.Etag(), Workspace: g.kb.Workspace(), DocumentLimit: s.limits().DocumentsPerKB,
 		Retention: wire.RetentionProto(g.kb.Documents.Retention()), Generations: g.work.rebuilder.generationsProto(), Labels: g.kb.Labels(), History: historyProto(g.kb),
 	}
+	s.addAssistant(out.GetEffectiveConfig())
 	if keep := g.kb.Versions.KeptFor(); keep > 0 {
 		out.KeepVersions = durationpb.New(keep)
 	}

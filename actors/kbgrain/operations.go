@@ -42,13 +42,14 @@ const (
 // operations has an entry for every operation, keyed by the type of its oneof wrapper.
 var operations = map[reflect.Type]*operation{
 	// Knowledge base
-	key[nodev1.KnowledgeBaseCall_Get]():    {kindRead, noUse, withSettings(fromState((*kbGrain).get))},
-	key[nodev1.KnowledgeBaseCall_Create](): {kindWrite, noUse, decided((*kbGrain).decideCreate)},
-	key[nodev1.KnowledgeBaseCall_Update](): {kindWrite, noUse, decided((*kbGrain).decideUpdate)},
-	key[nodev1.KnowledgeBaseCall_Delete](): {kindWrite, noUse, decided((*kbGrain).decideDelete)},
-	key[nodev1.KnowledgeBaseCall_Check]():  {kindRead, noUse, ifExists((*kbGrain).check)},
-	key[nodev1.KnowledgeBaseCall_GetUse](): {kindRead, noUse, (*kbGrain).getUse},
-	key[nodev1.KnowledgeBaseCall_Erased](): {kindRead, noUse, fromState((*kbGrain).checkErased)},
+	key[nodev1.KnowledgeBaseCall_Get]():          {kindRead, noUse, withSettings(fromState((*kbGrain).get))},
+	key[nodev1.KnowledgeBaseCall_GetAssistant](): {kindRead, noUse, withSettings(fromState(getAssistant))},
+	key[nodev1.KnowledgeBaseCall_Create]():       {kindWrite, noUse, decided((*kbGrain).decideCreate)},
+	key[nodev1.KnowledgeBaseCall_Update]():       {kindWrite, noUse, decided((*kbGrain).decideUpdate)},
+	key[nodev1.KnowledgeBaseCall_Delete]():       {kindWrite, noUse, decided((*kbGrain).decideDelete)},
+	key[nodev1.KnowledgeBaseCall_Check]():        {kindRead, noUse, ifExists((*kbGrain).check)},
+	key[nodev1.KnowledgeBaseCall_GetUse]():       {kindRead, noUse, (*kbGrain).getUse},
+	key[nodev1.KnowledgeBaseCall_Erased]():       {kindRead, noUse, fromState((*kbGrain).checkErased)},
 
 	// Search
 	key[nodev1.KnowledgeBaseCall_Search]():     {kindSearch, countsAsUse, (*kbGrain).search},
@@ -137,6 +138,7 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_GetAnalytics]():         {kindRead, noUse, onceCreated((*kbGrain).getAnalytics)},
 	key[nodev1.KnowledgeBaseCall_ListUnanswered]():       {kindRead, noUse, onceCreated((*kbGrain).listUnanswered)},
 	key[nodev1.KnowledgeBaseCall_DeleteUnanswered]():     {kindRead, noUse, onceCreated((*kbGrain).deleteUnanswered)},
+	key[nodev1.KnowledgeBaseCall_ListFrequent]():         {kindRead, noUse, onceCreated(listFrequent)},
 	key[nodev1.KnowledgeBaseCall_ListFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.listFeedback))},
 	key[nodev1.KnowledgeBaseCall_GiveFeedback]():         {kindWrite, noUse, decided((*kbGrain).decideGiveFeedback)},
 	key[nodev1.KnowledgeBaseCall_FindFeedback]():         {kindRead, noUse, ifExists(handledBy(evaluationOf, evaluation.findFeedback))},

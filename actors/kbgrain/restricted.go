@@ -68,6 +68,7 @@ var forRestricted = map[reflect.Type]restriction{
 	key[nodev1.KnowledgeBaseCall_BeginImport]():      showsNoDocument,
 	key[nodev1.KnowledgeBaseCall_Delete]():           showsNoDocument,
 	key[nodev1.KnowledgeBaseCall_Storage]():          showsNoDocument,
+	key[nodev1.KnowledgeBaseCall_GetAssistant]():     showsNoDocument,
 	key[nodev1.KnowledgeBaseCall_SetTestQuestions](): onlyInImport,
 }
 

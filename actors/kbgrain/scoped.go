@@ -23,6 +23,8 @@ func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 		return nil // see [retrieval.ParseDocumentFilter]
 	case *nodev1.KnowledgeBaseCall_Get:
 		return nil // the gateway only checks that the knowledge base exists
+	case *nodev1.KnowledgeBaseCall_GetAssistant:
+		return nil // the gateway passes the instructions only to the LLM
 	case *nodev1.KnowledgeBaseCall_GiveFeedback:
 		if document = op.GiveFeedback.GetFeedback().GetDocument(); document == "" {
 			return nil

@@ -129,7 +129,7 @@ func (b *bucket) limitError(p priority, now int64) *kb.Error {
 		what = "vector operations a minute"
 	case tenant.MeterCredential:
 		what = "API calls a minute for this credential"
-	case tenant.MeterUserCalls:
+	case tenant.MeterUserCalls, tenant.MeterVisitorCalls:
 		what = "API calls an hour for one end user"
 	case tenant.MeterUserVectors:
 		what = "vector operations a minute for one end user"

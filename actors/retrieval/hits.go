@@ -104,6 +104,7 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 		out.Highlights[i] = &ranges[i]
 	}
 	out.SnippetHtml = highlight.Mark(row.Text, part, marks)
+	out.Sections, out.Restricted = q.sectionsOf(row), d.Rule != ""
 	return out
 }
 

@@ -64,7 +64,7 @@ type cachedChunk struct {
 
 // shownFields drops the fields that no response has.
 func shownFields(c journal.Chunk) journal.Chunk {
-	c.Hash, c.Model, c.Layout, c.Language = "", "", "", unique.Make(c.Language).Value()
+	c.Hash, c.Model, c.Language = "", "", unique.Make(c.Language).Value()
 	return c
 }
 
@@ -95,7 +95,7 @@ func (t *cachedChunk) highlight(h *highlight.Highlighter) (marks []analysis.Rang
 }
 
 func (t *cachedChunk) bytes() int {
-	size := chunkBytes + len(t.Text)
+	size := chunkBytes + len(t.Text) + len(t.Layout)
 	for _, h := range t.Headings {
 		size += len(h)
 	}

@@ -40,7 +40,7 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 	if k, ok := g.tenant.Key(q.GetKeyId()); ok {
 		out.Grants = grantProtos(k.Grants)
 		out.Key = &nodev1.KeyRecord{Id: k.ID, Mac: k.MAC, Subject: "key:" + k.ID, ExpireTime: wire.Timestamp(k.Expires),
-			CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens}
+			CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens, PublicKey: publicKeyProto(g.tenant, k)}
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: out}}
 }
@@ -141,7 +141,7 @@ func (g *tenantGrain) keyReply(id string) *nodev1.TenantReply {
 func (g *tenantGrain) keyProto(k tenant.APIKey) *granaryv1.ApiKey {
 	out := &granaryv1.ApiKey{Name: "apiKeys/" + k.ID, DisplayName: k.DisplayName, Grants: accessGrants(k.Grants),
 		CreateTime: wire.Timestamp(k.Created), CreatedBy: k.CreatedBy, ExpireTime: wire.Timestamp(k.Expires),
-		CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens}
+		CallsPerMinute: k.CallsPerMinute, CreateScopedTokens: k.CreateScopedTokens, PublicKey: publicKeyProto(g.tenant, k)}
 	if at := g.keyUses[k.ID]; at > 0 {
 		out.LastUsedTime = timestamppb.New(time.Unix(at, 0))
 	}

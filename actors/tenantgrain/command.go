@@ -49,6 +49,9 @@ func requestHash(m *nodev1.TenantCall) string {
 	if k := m.GetCreateKey(); k != nil {
 		k.Id, k.Mac = "", nil
 	}
+	if k := m.GetCreatePublicKey(); k != nil {
+		k.Id = ""
+	}
 	if o := m.GetOnboardTenant(); o != nil {
 		o.KeyId, o.KeyMac = "", nil
 	}

@@ -61,6 +61,8 @@ var operations = []operation{
 	define(kindRead, query((*tenantGrain).listKeys)),
 	define(kindWrite, (*tenantGrain).createKey),
 	define(kindWrite, (*tenantGrain).revokeKey),
+	define(kindWrite, (*tenantGrain).createPublicKey),
+	define(kindWrite, (*tenantGrain).updatePublicKey),
 	define(kindRead, query((*tenantGrain).listRoles)),
 	define(kindWrite, (*tenantGrain).bindRole),
 	define(kindWrite, (*tenantGrain).unbindRole),

@@ -62,7 +62,7 @@ func (l *rateLimits) meter(m tenant.Meter) *rateMeter {
 		r = &rateMeter{rate: tenant.NewRate(m, rateRecord(m, l.counters))}
 		l.meters[m] = r
 	}
-	r.rate.Roll(l.cfg.Now(), m.Base(l.tenant.Limits()))
+	r.rate.Roll(l.cfg.Now(), l.tenant.MeterLimit(m))
 	return r
 }
 
@@ -123,7 +123,7 @@ func (g *tenantGrain) grantTokens(c grain.Call, q *nodev1.LeaseTokens) {
 	r := g.ensureRates().meter(m)
 	lease, rec := r.rate.Lease(tenant.TokenRequest{Holder: q.GetHolder(), Known: q.GetLessor() == g.rates.lessor, Seq: q.GetSeq(),
 		Window: q.GetWindow(), Held: q.GetHeld(), Used: q.GetUsed(), Want: q.GetWant(), Background: q.GetBackground(),
-		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), m.Base(g.tenant.Limits()))
+		Credit: q.GetCredit(), Charged: q.GetCharged()}, g.cfg.Now(), g.tenant.MeterLimit(m))
 	if rec != nil && !m.IsDurable() {
 		r.rate.Committed(*rec)
 		g.grantTokens(c, q)

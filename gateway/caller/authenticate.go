@@ -175,6 +175,9 @@ func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, tok
 		}
 		return auth.admitKey(ctx, k)
 	}
+	if IsPublicKey(token) {
+		return auth.admitPublic(ctx, token)
+	}
 	if strings.HasPrefix(token, scopedtoken.Prefix) {
 		return auth.admitScoped(ctx, token)
 	}

@@ -47,18 +47,29 @@ func (auth *Authenticator) NewKey(tenant string) (apikey.Key, error) {
 	return apikey.New(tenant, auth.cfg.KeyPepper)
 }
 
-// admitKey authenticates an API key. It fails if the tenant is unavailable, because the key may have been revoked.
-func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principal, error) {
-	t, err := auth.lookupAccess(ctx, accessKey{tenant: k.Tenant, key: k.ID})
-	a := t.access
+// lookupKey returns what a tenant reports about a key. It fails if the tenant is unavailable, because the key may have
+// been revoked.
+func (auth *Authenticator) lookupKey(ctx context.Context, tenant, id string) (accessResult, error) {
+	t, err := auth.lookupAccess(ctx, accessKey{tenant: tenant, key: id})
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return Principal{}, ctx.Err()
+		return t, ctx.Err()
 	case !t.fresh:
-		return Principal{}, Unreachable()
-	case a.GetKey() == nil:
-		return Principal{}, errRevoked
-	case !k.Matches(a.GetKey().GetMac(), auth.cfg.KeyPepper):
+		return t, Unreachable()
+	case t.access.GetKey() == nil:
+		return t, errRevoked
+	}
+	return t, nil
+}
+
+// admitKey authenticates an API key.
+func (auth *Authenticator) admitKey(ctx context.Context, k apikey.Key) (Principal, error) {
+	t, err := auth.lookupKey(ctx, k.Tenant, k.ID)
+	if err != nil {
+		return Principal{}, err
+	}
+	a := t.access
+	if !k.Matches(a.GetKey().GetMac(), auth.cfg.KeyPepper) {
 		return Principal{}, errKey
 	}
 	p := Principal{Tenant: k.Tenant, Subject: a.GetKey().GetSubject(), Grants: accessGrants(a), KeyID: k.ID, calls: t.calls,

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Verifier tells who holds a token. Every error but a context's and a *kb.Error
@@ -88,6 +89,7 @@ type Principal struct {
 	Unverified bool    // the tenant was unavailable, so only the token's own roles apply
 
 	Claims   *nodev1.ScopedTokenClaims // of a scoped token
+	Public   *v1.PublicKey             // set for a public key, which also has Scoped and Claims
 	keyLimit int32                     // calls per minute of the API key; 0: no limit
 
 	checkedAt   time.Time // when the cached access was requested

@@ -109,15 +109,19 @@ func (auth *Authenticator) appendRateLimits(limits []rateLimit, p *Principal, en
 		m := tenant.CredentialMeter(id, callsPerMinute)
 		limits = append(limits, rateLimit{policy, m.Period(), auth.cfg.Meters.Account(p.Tenant, m), endUser})
 	}
-	if p.Scoped {
+	share, sharePolicy := tenant.MeterUserCalls, policyEndUser
+	if p.Public != nil {
+		share, sharePolicy = tenant.MeterVisitorCalls, policyVisitor
+		own(policyVisitor, p.KeyID+"/"+user, p.Claims.GetScope().GetCallsPerMinute(), false)
+	} else if p.Scoped {
 		own(CredentialScoped, p.Claims.GetId(), p.Claims.GetScope().GetCallsPerMinute(), false)
 	}
 	if user != "" && p.keyLimit > 0 {
 		own(policyEndUser, p.KeyID+"/"+user, int32(tenant.UserShare(int64(p.keyLimit))), false)
 	}
 	if user != "" && !p.Unverified {
-		m := tenant.MeterUserCalls.Of(user)
-		limits = append(limits, rateLimit{policyEndUser, m.Period(), auth.cfg.Meters.Account(p.Tenant, m), false})
+		m := share.Of(user)
+		limits = append(limits, rateLimit{sharePolicy, m.Period(), auth.cfg.Meters.Account(p.Tenant, m), false})
 	}
 	if p.keyLimit > 0 {
 		own(CredentialAPIKey, p.KeyID, p.keyLimit, p.Scoped)

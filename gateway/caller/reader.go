@@ -63,7 +63,7 @@ func (auth *Authenticator) expand(ctx context.Context, p *Principal) (*nodev1.Re
 	principals := slices.DeleteFunc(p.principals(), func(s string) bool { return strings.Contains(s, principalSeparator) })
 	if !p.hasGroups || p.Unverified || len(principals) == 0 {
 		r := kb.NewReader(principals)
-		return &nodev1.Reader{Principals: r.Principals, Digest: r.Digest, GroupsIncomplete: p.Unverified}, nil, nil
+		return &nodev1.Reader{Principals: r.Principals, Digest: r.Digest, GroupsIncomplete: p.Unverified, IsPublic: p.Public != nil}, nil, nil
 	}
 	t, err := auth.lookupAccess(ctx, accessKey{tenant: p.Tenant, principals: strings.Join(principals, principalSeparator)})
 	switch {

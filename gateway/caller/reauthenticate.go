@@ -30,7 +30,7 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	}
 	p.checkedAt, p.hasGroups = t.checkedAt, a.GetHasGroups()
 	switch {
-	case p.Scoped:
+	case p.Scoped && p.Public == nil:
 		if err := auth.delegate(ctx, &p, a); err != nil {
 			return err
 		}

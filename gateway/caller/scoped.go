@@ -102,14 +102,15 @@ func confine(c *Call, info *connect.CallInfo) error {
 	if !c.Principal.Scoped {
 		return nil
 	}
-	if allowed := c.Principal.Claims.GetScope().GetAllowedOrigins(); len(allowed) > 0 {
+	hosted := c.Principal.Public != nil && isSameOrigin(info.RequestHeader())
+	if allowed := c.Principal.Claims.GetScope().GetAllowedOrigins(); len(allowed) > 0 && !hosted {
 		if sent := info.RequestHeader().Values("Origin"); len(sent) != 1 || !origin.Match(allowed, sent[0]) {
 			return kb.Errorf(kb.CodePermissionDenied, kb.ReasonOriginNotAllowed, "The request's Origin header is missing, or is not one of the token's allowed origins.")
 		}
 	}
 	if !openToScopedTokens[info.Spec.Procedure] {
 		return kb.Errorf(kb.CodePermissionDenied, kb.ReasonPermission,
-			"A scoped token can only search, get suggestions and facets, ask, give feedback and open the documents that it finds. Use an API key for this request.")
+			"A scoped token or public key can only search, get suggestions and facets, ask, give feedback and open the documents that it finds. Use an API key for this request.")
 	}
 	return nil
 }
@@ -129,8 +130,11 @@ func (p Principal) ParentID() string {
 
 // CitationToken narrows a scoped token to one document that a call with it has returned. Links get copied and
 // shown to LLMs, so they must not carry the token itself. The result keeps the user, parent, expiry and rate limit.
-// It has no origins, because the viewer is on this server. It is "" for an invalid token.
+// It has no origins, because the viewer is on this server. It is "" for an invalid token. A public key stays as it is.
 func (auth *Authenticator) CitationToken(token, document string) string {
+	if IsPublicKey(token) {
+		return token
+	}
 	claims, err := scopedtoken.Verify(token, auth.cfg.KeyPepper)
 	if err != nil {
 		return ""

@@ -1,5 +1,5 @@
-// Package console serves the web console at /console, the embeddable widget at /widget.js and the citation
-// viewer at /viewer: the files that web/ builds into dist/.
+// Package console serves the web console at /console, the embeddable widget at /widget.js, the citation
+// viewer at /viewer and the hosted page of a public key at /share: the files that web/ builds into dist/.
 //
 // Authority: none. The files are the same for everybody; the browser calls the API with its user's
 // credential, like any client.
@@ -48,8 +48,10 @@ func (c *Console) Routes() map[string]http.Handler {
 		"GET /console":                     http.HandlerFunc(lead),
 		"GET " + Path:                      http.HandlerFunc(c.page),
 		"GET " + Path + "assets/{file...}": &c.assets,
-		"GET /widget.js":                   http.HandlerFunc(c.widget),
-		"GET /viewer":                      http.HandlerFunc(viewer),
+		"GET /widget.js":                   c.script("dist/widget.js"),
+		"GET /widget-math.js":              c.script("dist/widget-math.js"),
+		"GET /share/{key}":                 widgetPage("Search", "../", "granary-share-page"),
+		"GET /viewer":                      widgetPage("Cited passage", "", "granary-viewer-page"),
 	}
 }
 

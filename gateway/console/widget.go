@@ -4,17 +4,18 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
 	"time"
 )
 
-const widgetFile = "dist/widget.js"
+// script serves a script that other sites load. Its address never changes, so caches revalidate it.
+func (c *Console) script(file string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { c.serveScript(w, r, file) }
+}
 
-// widget serves the script that other sites embed. Its address never changes, so caches revalidate it.
-func (c *Console) widget(w http.ResponseWriter, r *http.Request) {
-	script, err := fs.ReadFile(c.assets.files, widgetFile)
+func (c *Console) serveScript(w http.ResponseWriter, r *http.Request, file string) {
+	script, err := fs.ReadFile(c.assets.files, file)
 	if err != nil {
 		http.Error(w, "The widget is not built: run make console.", http.StatusInternalServerError)
 		return
@@ -22,7 +23,7 @@ func (c *Console) widget(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	version := fmt.Sprintf("%.12x", sha256.Sum256(script))
 	if takesGzip(r) {
-		script = c.assets.compressed(widgetFile+version, script)
+		script = c.assets.compressed(file+version, script)
 		h.Set("Content-Encoding", "gzip")
 	}
 	h.Add("Vary", "Accept-Encoding")
@@ -31,27 +32,32 @@ func (c *Console) widget(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "public, max-age=300")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Resource-Policy", "cross-origin")
+	h.Set("Access-Control-Allow-Origin", "*") // import() needs it
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(script))
 }
 
-const viewerPage = `<!doctype html>
+const pageTemplate = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
-<title>Cited passage</title>
-<script src="widget.js" defer></script>
-<main><granary-viewer-page></granary-viewer-page></main>
-<noscript>The viewer requires JavaScript.</noscript>
+<meta name="robots" content="noindex">
+<title>%[1]s</title>
+<script src="%[2]swidget.js" defer></script>
+<main><%[3]s></%[3]s></main>
+<noscript>This page requires JavaScript.</noscript>
 </html>
 `
 
-// viewer serves the page that shows an end user a cited passage. The link's fragment has the citation and a token.
-func viewer(w http.ResponseWriter, _ *http.Request) {
-	h := w.Header()
-	h.Set("Content-Type", "text/html; charset=utf-8")
-	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
-	_, _ = io.WriteString(w, viewerPage) // fails only if the client has gone
+// widgetPage serves a page that consists of one of the widget's elements, which reads its credential from the address.
+// root is the relative path to the server's root.
+func widgetPage(title, root, element string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		h := w.Header()
+		h.Set("Content-Type", "text/html; charset=utf-8")
+		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		_, _ = fmt.Fprintf(w, pageTemplate, title, root, element) // fails only if the client has gone
+	}
 }

@@ -52,6 +52,9 @@ type Parsed struct {
 	// JSON array of scalars, a number, a boolean, a day or an RFC 3339 time.
 	MetadataLiterals map[string]string `json:",omitempty"`
 
+	// Anchors has the URL fragment of each heading of a web page that has one, by the heading's Block.Start.
+	Anchors map[int]string `json:",omitempty"`
+
 	// ChunkHeadings is nil unless the caller has supplied the chunks. Each block is then one chunk,
 	// and has its heading path here.
 	ChunkHeadings [][]string `json:"-"`

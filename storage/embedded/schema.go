@@ -51,9 +51,7 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 	if err != nil {
 		return fmt.Errorf("embedded: migrate schema to version %d: %w", known.Target(), err)
 	}
-	for _, m := range applied {
-		log.Info("schema migrated", "version", m.Source.Version, "took", m.Duration)
-	}
+	schema.LogApplied(log, applied)
 	for _, x := range known {
 		_, err := db.ExecContext(ctx, `INSERT INTO schema_sums (version, name, sum) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING`,
 			x.Version, x.Name, x.Sum)

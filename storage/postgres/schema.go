@@ -203,9 +203,7 @@ func (m *migrator) alone(ctx context.Context, do func() error) error {
 func (m *migrator) up(ctx context.Context, p *goose.Provider, known schema.Migrations) error {
 	return m.patiently(ctx, fmt.Sprintf("migrate schema to version %d", known.Target()), func() error {
 		applied, err := p.Up(ctx)
-		for _, r := range applied {
-			m.log.Info("schema migrated", "version", r.Source.Version, "took", r.Duration)
-		}
+		schema.LogApplied(m.log, applied)
 		for _, x := range known {
 			if err == nil {
 				_, err = m.db.ExecContext(ctx, `INSERT INTO schema_sums (version, name, sum) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`,

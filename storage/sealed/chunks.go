@@ -53,7 +53,7 @@ func (s *Store) sealChunks(ctx context.Context, sc journal.Scope, attempt string
 		}
 		for _, c := range together {
 			c.Text, c.Headings, c.Language, c.Hash = string(body), nil, "", k.storedHash(sc, c.Hash)
-			if len(together) > 1 {
+			if c.Layout, _, _ = strings.Cut(c.Layout, anchorSeparator); len(together) > 1 {
 				c.Layout, c.Model = "", ""
 			}
 			out, body = append(out, c), nil
@@ -62,9 +62,21 @@ func (s *Store) sealChunks(ctx context.Context, sc journal.Scope, attempt string
 	return out, nil
 }
 
+// anchorSeparator precedes the anchors in a chunk's layout. They are content, unlike the rest of it, so a chunk outside
+// a block seals them behind its language.
+const anchorSeparator = " "
+
+// moveAnchors moves the anchors from the end of one field to the end of another.
+func moveAnchors(from, to *string) {
+	if at := strings.Index(*from, anchorSeparator); at >= 0 {
+		*from, *to = (*from)[:at], *to+(*from)[at:]
+	}
+}
+
 // sealChunk seals a chunk, where it may in the short form: the bytes of its hash, and the rest
 // compressed.
 func (s *Store) sealChunk(k *keys, c journal.Chunk, at []byte) ([]byte, error) {
+	moveAnchors(&c.Layout, &c.Language)
 	if !isSHA256(c.Hash) || !s.newest() {
 		return s.seal(k, encodeChunk(&c), false, at)
 	}
@@ -145,6 +157,7 @@ func (s *Store) openChunk(ctx context.Context, sc journal.Scope, attempt string,
 	if err != nil {
 		return fmt.Errorf("chunk %d of attempt %s: %w", c.Ordinal, attempt, err)
 	}
+	moveAnchors(&c.Language, &c.Layout)
 	return nil
 }
 

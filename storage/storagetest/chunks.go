@@ -25,7 +25,7 @@ func chunksOf(n int) []journal.Chunk {
 		}
 		if i%3 == 0 {
 			out[i].Headings = []string{"Chapter \"1\"", fmt.Sprintf("§ %d", i)}
-			out[i].Model, out[i].Layout = "use-lite", "A0p12"
+			out[i].Model, out[i].Layout = "use-lite", "A0p12 0#chapter-1"
 		}
 	}
 	return out

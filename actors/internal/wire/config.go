@@ -82,6 +82,9 @@ func ConfigOf(c *granaryv1.Config) settings.Config {
 		return settings.Config{}
 	}
 	out := settings.Config{Chunking: ChunkingOf(c.GetChunking()), Retrieval: RetrievalOf(c.GetRetrieval())}
+	if a := c.GetAssistant(); a != nil {
+		out.Assistant = settings.AssistantConfig{Instructions: a.Instructions, Greeting: a.Greeting, StarterQuestions: a.StarterQuestions}
+	}
 	if e := c.GetEmbedding(); e != nil {
 		out.Embedding.Model = e.Model
 	}
@@ -91,6 +94,7 @@ func ConfigOf(c *granaryv1.Config) settings.Config {
 // ConfigProto converts a configuration into its API form.
 func ConfigProto(c settings.Config) *granaryv1.Config {
 	return &granaryv1.Config{
+		Assistant: AssistantProto(c.Assistant),
 		Chunking: &granaryv1.ChunkingConfig{TargetWords: ConvertInt[int, int32](c.Chunking.TargetWords),
 			MaxWords: ConvertInt[int, int32](c.Chunking.MaxWords), OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
 			MaxTokens: ConvertInt[int, int32](c.Chunking.MaxTokens), OverlapTokens: ConvertInt[int, int32](c.Chunking.OverlapTokens)},
@@ -121,6 +125,14 @@ func EffectiveProto(e settings.Effective, own, tenant int64) *granaryv1.Effectiv
 			RecencyHalfLifeDays: &e.RecencyHalfLifeDays, DateKey: &e.DateKey, PreferLatest: &e.PreferLatest, Research: &e.Research},
 	})
 	return out
+}
+
+// AssistantProto converts the assistant's settings into their API form, which is nil if none is set.
+func AssistantProto(a settings.AssistantConfig) *granaryv1.AssistantConfig {
+	if a == (settings.AssistantConfig{}) {
+		return nil
+	}
+	return &granaryv1.AssistantConfig{Instructions: a.Instructions, Greeting: a.Greeting, StarterQuestions: a.StarterQuestions}
 }
 
 // LimitsProto converts limits into their API form.

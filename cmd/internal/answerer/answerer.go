@@ -35,7 +35,7 @@ func New(w *answer.Writer, count *metrics.Answers, log *slog.Logger) search.Answ
 }
 
 func questionOf(req *v1.AskRequest, hits []*v1.Hit, used *search.TokenUsage) answer.Question {
-	q := answer.Question{Text: req.GetQuestion(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens()), Today: time.Now(), Usage: (*answer.Usage)(used)}
+	q := answer.Question{Text: req.GetQuestion(), Instructions: req.GetInstructions(), Style: req.GetStyle(), MaxTokens: int(req.GetMaxTokens()), Today: time.Now(), Usage: (*answer.Usage)(used)}
 	for _, t := range req.GetHistory() {
 		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
 	}

@@ -19,11 +19,15 @@ type reader struct {
 	answer string // the last answer of the stored conversation
 }
 
+// publicUser holds a public key instead of a scoped token.
+const publicUser = "public"
+
 func newReaders() []*reader {
 	return []*reader{
 		{user: "ada", groups: []string{"hr"}},
 		{user: "bob", inOps: true},
 		{user: "visitor", filter: `metadata.public = "yes"`},
+		{user: publicUser, filter: `metadata.public = "yes"`},
 		{user: "viewer", role: "viewer"},
 		{user: "editor", role: "editor"},
 		{user: "admin", role: "admin"},
@@ -43,6 +47,7 @@ type rule struct {
 
 var (
 	everyone   = &rule{allow: []string{"everyone"}}
+	unruled    = &rule{allow: []string{"everyone"}} // stands for no rule, the only one that a public key passes
 	nobody     = &rule{}
 	notVisitor = &rule{allow: []string{"everyone"}, deny: []string{"user:visitor"}}
 
@@ -55,6 +60,9 @@ var (
 )
 
 func (r *rule) admits(who *reader) bool {
+	if who.user == publicUser {
+		return r == unruled
+	}
 	return who.role == "admin" || slices.ContainsFunc(r.allow, who.matches) && !slices.ContainsFunc(r.deny, who.matches)
 }
 
@@ -114,7 +122,7 @@ type guard struct{ access, label policy }
 // labelRule is the rule that the metadata "public" amounts to.
 func labelRule(public bool) *rule {
 	if public {
-		return everyone
+		return unruled
 	}
 	return notVisitor
 }
@@ -200,7 +208,7 @@ func (m *model) textsOf(d *document) []*text {
 func (m *model) document(k kind, key string) *document {
 	d := m.find(k, key)
 	if d == nil {
-		d = &document{kind: k, key: key, guard: guard{policy{everyone}, policy{everyone}}}
+		d = &document{kind: k, key: key, guard: guard{policy{unruled}, policy{unruled}}}
 		m.docs = append(m.docs, d)
 	}
 	return d

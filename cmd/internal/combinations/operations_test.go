@@ -249,7 +249,7 @@ func (w *world) addToDraft() {
 		Spec: w.spec(e.id+".txt", e), Source: &granaryv1.AddDraftSourceRequest_Text{Text: e.text.content()}})
 	w.check(nil, err)
 	w.draft = &draft{e, created.GetDraft().GetName(), added.GetSource().GetName()}
-	e.text.access = policy{cmp.Or(e.rule, everyone)}
+	e.text.access = policy{cmp.Or(e.rule, unruled)}
 	if d := w.find(plain, e.id); d != nil && e.rule == nil { // it will keep the document's rule
 		e.text.access = d.access
 	}

@@ -191,7 +191,12 @@ func (w *world) enter(kb string) {
 	w.kb, w.revisions, w.draft, w.backup = kb, nil, nil, nil
 	w.bases = append(w.bases, base{w.tenant, kb, res.GetKnowledgeBase().GetUid()})
 	for _, r := range w.readers {
-		if r.role == "" {
+		if r.user == publicUser {
+			res, err := w.admin.Access.CreatePublicKey(w.Context(), &granaryv1.CreatePublicKeyRequest{KnowledgeBase: kb, Filter: r.filter,
+				Limits: &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000, AnswersPerDay: 1_000_000}})
+			w.check(nil, err)
+			r.token = res.GetApiKey().GetPublicKey().GetKey()
+		} else if r.role == "" {
 			res, err := w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{Ttl: durationpb.New(time.Hour),
 				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{kb}, User: r.user, Groups: r.groups, Filter: r.filter, Research: true, CallsPerMinute: 1_000_000}})
 			w.check(nil, err)
@@ -206,7 +211,7 @@ func (w *world) newText() *text {
 	for i := 2; i < 10; i++ {
 		marker[i] = byte('a' + w.random.IntN(26))
 	}
-	t := &text{marker: string(marker), guard: guard{policy{nobody}, policy{everyone}}}
+	t := &text{marker: string(marker), guard: guard{policy{nobody}, policy{unruled}}}
 	w.texts = append(w.texts, t)
 	return t
 }

@@ -72,7 +72,7 @@ type Leases struct{ requests *prometheus.CounterVec }
 
 func newLeases() *Leases {
 	l := &Leases{prometheus.NewCounterVec(prometheus.CounterOpts{Name: "granary_token_lease_requests_total",
-		Help: "Requests for rate limit tokens by meter (calls, vector-operations, credential, end-user-calls, end-user-vector-operations) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
+		Help: "Requests for rate limit tokens by meter (calls, vector-operations, credential, end-user-calls, end-user-vector-operations, visitor-calls, chat-budget) and outcome: granted, refused, returned (unused tokens), failed."}, []string{"meter", "outcome"})}
 	for _, m := range []tenant.Meter{tenant.MeterCalls, tenant.MeterVectors} {
 		for _, o := range []string{"granted", "refused", "returned", "failed"} {
 			l.requests.WithLabelValues(string(m), o)

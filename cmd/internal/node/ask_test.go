@@ -132,9 +132,10 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		}()
 		<-begun
 	}
-	_, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
-	if p := inprocess.ProblemOf(err); p.Reason != kb.ReasonAnswersBusy || p.RetryAfter == 0 {
-		t.Errorf("a third answer: %v", err)
+	third := ok(s.Answers.Ask(ctx, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question, Wait: true}))(t)
+	defer third.Close()
+	if m, err := third.Receive(); m.GetQueuePosition() != 1 {
+		t.Errorf("a third answer: %v, %v", m, err)
 	}
 	leave()
 	for range 2 {

@@ -270,9 +270,15 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"CreateScopedToken": one(func(m *matrix) proto.Message {
 		return &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}}}
 	}),
-	"GetApiKey":    one(func(m *matrix) proto.Message { return &granaryv1.GetApiKeyRequest{Name: m.apiKey} }),
-	"ListApiKeys":  one(func(*matrix) proto.Message { return &granaryv1.ListApiKeysRequest{} }),
-	"RevokeApiKey": one(func(*matrix) proto.Message { return &granaryv1.RevokeApiKeyRequest{Name: "aaaaaaaaaaaaaaaa"} }),
+	"GetApiKey":       one(func(m *matrix) proto.Message { return &granaryv1.GetApiKeyRequest{Name: m.apiKey} }),
+	"ListApiKeys":     one(func(*matrix) proto.Message { return &granaryv1.ListApiKeysRequest{} }),
+	"RevokeApiKey":    one(func(*matrix) proto.Message { return &granaryv1.RevokeApiKeyRequest{Name: "aaaaaaaaaaaaaaaa"} }),
+	"CreatePublicKey": one(func(m *matrix) proto.Message { return &granaryv1.CreatePublicKeyRequest{KnowledgeBase: m.kb} }),
+	"UpdatePublicKey": one(func(m *matrix) proto.Message {
+		return &granaryv1.UpdatePublicKeyRequest{Name: m.apiKey, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}}}
+	}),
+	"GetAssistant":        one(func(m *matrix) proto.Message { return &granaryv1.GetAssistantRequest{KnowledgeBase: m.kb} }),
+	"ListFrequentQueries": one(func(m *matrix) proto.Message { return &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: m.kb} }),
 	"SetRoleBinding": one(func(m *matrix) proto.Message {
 		return &granaryv1.SetRoleBindingRequest{Binding: &granaryv1.RoleBinding{Subject: "bob", Grant: &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: m.kb}}}
 	}),

@@ -226,7 +226,7 @@ func (m *matrix) outsiders() map[string]string {
 // unlike are methods whose answer is another each time, whatever there is: what is
 // compared of them is the code. GetUsage counts itself.
 var unlike = map[string]bool{"AppendUpload": true, "CreateApiKey": true, "ListApiKeys": true, "GetApiKey": true, "WhoAmI": true, "GetUsage": true, "ExportTenant": true,
-	"CreateFile": true, "UploadFile": true, "UploadPart": true, "EraseEndUser": true,
+	"CreateFile": true, "UploadFile": true, "UploadPart": true, "EraseEndUser": true, "CreatePublicKey": true, "UpdatePublicKey": true,
 	// What is not there is told by its name.
 	"GetFile": true, "DownloadFile": true, "DeleteFile": true,
 	"CreateWebhook": true, "ListWebhooks": true, "GetWebhook": true, "UpdateWebhook": true, "RotateWebhookSecret": true, "TestWebhook": true,
@@ -272,7 +272,7 @@ func (m *matrix) settle() {
 	for _, id := range []string{"kept", "ready"} {
 		draftOf(m.T, c, m.kb, id, map[string][]byte{"plan.txt": []byte("What is planned for " + id)})
 	}
-	key, err := c.Access.CreateApiKey(m.Context(), &granaryv1.CreateApiKeyRequest{Grants: []*granaryv1.AccessGrant{{Role: "viewer"}}})
+	key, err := c.Access.CreatePublicKey(m.Context(), &granaryv1.CreatePublicKeyRequest{KnowledgeBase: m.kb})
 	if err != nil {
 		m.Fatal(err)
 	}

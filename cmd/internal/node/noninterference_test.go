@@ -69,7 +69,7 @@ func (ws *worlds) run() {
 	ws.tried = make(map[string]bool)
 	hiddenBefore := ws.hiddenDocuments()
 	for _, reads := range []bool{true, false} {
-		for _, role := range []string{scopedRole, "viewer", "editor"} {
+		for _, role := range []string{scopedRole, publicRole, "viewer", "editor"} {
 			tokens := map[*world]string{ws.with: ws.with.credential(role), ws.without: ws.without.credential(role)}
 			ws.credential = func(w *world) string { return tokens[w] }
 			ws.everyMethod(role, reads)
@@ -136,8 +136,14 @@ func (ws *worlds) compare(what string, reads bool, ask func(*world) []any) {
 // scopedRole stands for a scoped token whose parent is an admin.
 const scopedRole = "scoped"
 
+// publicRole stands for a public key.
+const publicRole = "public"
+
 // credential returns the Authorization header of the restricted user.
 func (w *world) credential(role string) string {
+	if role == publicRole {
+		return "Bearer " + unlimitedPublicKey(w.T, w.admin, w.kb)
+	}
 	if role != scopedRole {
 		return w.token(w.tenant, "", role)
 	}
@@ -217,6 +223,7 @@ func searchVariants(w *world) (out []*granaryv1.SearchRequest) {
 	}
 	return append(out, &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord, AsOfRevision: w.revision},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", Filter: `document = "doc1" OR metadata.name : "*bar*"`},
+		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord[:4], AsYouType: true},
 		&granaryv1.SearchRequest{KnowledgeBases: searchTargets(w.kb, "missing"), Query: "road map " + misspelled},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "latest budget " + secretWord, PageSize: 100, Retrieval: &granaryv1.RetrievalConfig{MaxPerDocument: proto.Int32(1)}},
 		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", AsUser: &granaryv1.EndUser{User: "bob"}})
@@ -318,7 +325,7 @@ func (ws *worlds) everyTool(who, path, doc string) {
 		}
 	}
 	list := send(ws.with, "tools/list", "{}")
-	if who == scopedRole && list[0] != "200 OK" {
+	if (who == scopedRole || who == publicRole) && list[0] != "200 OK" {
 		return
 	}
 	if err := json.Unmarshal(ok(json.Marshal(list[len(list)-1]))(ws.T), &listed); err != nil || len(listed.Result.Tools) == 0 {

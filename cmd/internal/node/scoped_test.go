@@ -56,8 +56,12 @@ func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
 	m := newMatrix(t)
 	m.settle()
 	admin := nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer "))
-	token := "Bearer " + mint(t, m.w.base, admin, &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}, User: "u17", CallsPerMinute: 1000}).Token
-	open := []string{"Search", "Suggest", "ListFacets", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText", "ListChunks", "DownloadDocument", "WhoAmI"}
+	m.deniesOtherRoutes(t, "Bearer "+mint(t, m.w.base, admin, &granaryv1.TokenScope{KnowledgeBases: []string{m.kb}, User: "u17", CallsPerMinute: 1000}).Token)
+	m.deniesOtherRoutes(t, "Bearer "+unlimitedPublicKey(t, admin, m.kb))
+}
+
+func (m *matrix) deniesOtherRoutes(t *testing.T, token string) {
+	open := []string{"Search", "Suggest", "ListFacets", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText", "ListChunks", "DownloadDocument", "GetAssistant", "WhoAmI"}
 	for _, rpc := range everyRPC() {
 		want := connect.CodePermissionDenied
 		switch {

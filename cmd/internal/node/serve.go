@@ -16,6 +16,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/cmd/internal/devllm"
 	"granary.dev/granary/cmd/internal/login"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
@@ -35,8 +36,11 @@ func ServeCommand() *cobra.Command {
 
 --dev starts a development server that needs no configuration: a single node on loopback with the
 embedded store, a local signing key and the tenant "dev". It writes an admin token to dev-token and
-an operator token to dev-operator-token, both in the data directory.`,
+an operator token to dev-operator-token, both in the data directory. It takes the LLM for chat from
+the --llm flags, from OPENAI_API_KEY, OPENAI_BASE_URL and OPENAI_MODEL, or from OLLAMA_HOST and
+OLLAMA_MODEL.`,
 		Example: `  granary serve --dev
+  granary serve --dev --llm-provider ollama --llm-model llama3.1
   granary serve --dev --data /var/lib/granary --listen 127.0.0.1:9090
   granary serve --config /etc/granary.yaml`,
 		Args: cobra.NoArgs,
@@ -67,6 +71,9 @@ an operator token to dev-operator-token, both in the data directory.`,
 	f.StringVar(&flags.Listen, "listen", "", "listen address of the API and console (default 127.0.0.1:8080)")
 	f.StringVar(&flags.Metrics.Listen, "metrics", "", "listen address of the Prometheus endpoint /metrics, or none (default 127.0.0.1:9464)")
 	f.BoolVar(&flags.PullModel, "pull-model", false, "download the embedding model at startup if the cache lacks it, unless HF_HUB_OFFLINE=1")
+	f.StringVar(&flags.Answers.Provider, "llm-provider", "", "LLM service for chat: openai (and compatible ones) or ollama")
+	f.StringVar(&flags.Answers.Model, "llm-model", "", "name of the LLM")
+	f.StringVar(&flags.Answers.URL, "llm-url", "", "base URL of the LLM service; its key is read from GRANARY_ANSWERS_API_KEY")
 	f.StringVar(&file, "config", "", "YAML configuration file")
 	f.StringVar(&flags.LogLevel, "log-level", "", "log level: debug, info, warn or error (default info)")
 	f.StringVar(&flags.LogFormat, "log-format", "", "log format: text or json (default text)")
@@ -98,6 +105,7 @@ func merge(cmd *cobra.Command, file string, flags Config) (Completed, error) {
 		{flags.Node, &cfg.Node}, {string(flags.Store), (*string)(&cfg.Store)}, {k.Gossip, &c.Gossip}, {k.Actors, &c.Actors},
 		{k.Advertise, &c.Advertise}, {k.Zone, &c.Zone}, {k.CAFile, &c.CAFile}, {k.CertFile, &c.CertFile}, {k.KeyFile, &c.KeyFile},
 		{k.GossipKeyFile, &c.GossipKeyFile}, {flags.Metrics.Listen, &cfg.Metrics.Listen},
+		{flags.Answers.Provider, &cfg.Answers.Provider}, {flags.Answers.Model, &cfg.Answers.Model}, {flags.Answers.URL, &cfg.Answers.URL},
 	} {
 		if s.from != "" {
 			*s.to = s.from
@@ -109,7 +117,14 @@ func merge(cmd *cobra.Command, file string, flags Config) (Completed, error) {
 	if len(k.Roles) > 0 {
 		c.Roles = k.Roles
 	}
-	return cfg.Complete()
+	var llm devllm.LLM
+	if a := &cfg.Answers; cfg.Dev {
+		llm = devllm.Complete(devllm.LLM{Provider: a.Provider, URL: a.URL, Model: a.Model}, os.Getenv)
+		a.Provider, a.URL, a.Model = llm.Provider, llm.URL, llm.Model
+	}
+	out, err := cfg.Complete()
+	setDefault(&out.answerKey, llm.APIKey)
+	return out, err
 }
 
 // usageError is an error in how the command was called.
@@ -251,7 +266,7 @@ Over HTTP:
     -d '{"knowledgeBase":"handbook","query":"how do I rotate the signing key?"}' \
     %[1]s/granary.v1.SearchService/Search
 
-`, server, n.devToken(), data)
+%[4]s`, server, n.devToken(), data, devllm.Advice(n.cfg.Answers.Provider, n.cfg.Answers.Model))
 	if err != nil {
 		return err
 	}

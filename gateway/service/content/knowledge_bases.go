@@ -92,6 +92,12 @@ func (s knowledgeBases) fill(ctx context.Context, list *v1.ListKnowledgeBasesRes
 	return errors.Join(errs...)
 }
 
+// GetAssistant implements the service.
+func (s knowledgeBases) GetAssistant(ctx context.Context, req *v1.GetAssistantRequest) (*v1.GetAssistantResponse, error) {
+	assistant, err := s.ReadAssistant(ctx, req.GetKnowledgeBase())
+	return assistant.GetShown(), err
+}
+
 // UpdateKnowledgeBase implements the service.
 func (s knowledgeBases) UpdateKnowledgeBase(ctx context.Context, req *v1.UpdateKnowledgeBaseRequest) (*v1.UpdateKnowledgeBaseResponse, error) {
 	id, full, err := rpc.ParseKnowledgeBase("knowledge_base.name", req.GetKnowledgeBase().GetName())

@@ -2,11 +2,7 @@ package search
 
 import (
 	"context"
-	"fmt"
-	"sync"
-	"time"
 
-	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
@@ -58,15 +54,14 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if s.cfg.Answers == nil {
 		return s.noAnswers(ctx, id)
 	}
-	c := caller.FromContext(ctx)
-	if user := c.EndUser(); user != "" {
-		done, err := s.answering.acquire(c.Principal.Tenant+"/"+user, "This end user", (s.cfg.AnswersAtOnce+1)/2)
-		if err != nil {
-			return err
-		}
-		defer done()
+	readable, err := s.applyAssistant(ctx, req)
+	if err != nil {
+		return err
 	}
-	done, err := s.answering.acquire(c.Principal.Tenant, "Your tenant", s.cfg.AnswersAtOnce)
+	if reply := courtesyReply(req.GetQuestion()); reply != "" && readable {
+		return s.sendCourtesy(ctx, req, reply, send)
+	}
+	done, err := s.admit(ctx, req, send)
 	if err != nil {
 		return err
 	}
@@ -82,31 +77,4 @@ func (s answers) noAnswers(ctx context.Context, id string) error {
 	return kb.Errorf(kb.CodeFailedPrecondition, kb.ReasonAnswersNotConfigured,
 		"No LLM is configured, so this server cannot generate answers. Ask an operator to set answers.provider and answers.model, or use Search to retrieve passages.").
 		With("setting", "answers.provider")
-}
-
-// inflightLimiter limits the concurrent answers of each tenant and end user. The zero value is ready.
-type inflightLimiter struct {
-	mu       sync.Mutex
-	inflight map[string]int
-}
-
-// acquire takes one of a key's slots, until done is called. who names the key in the error.
-func (t *inflightLimiter) acquire(key, who string, most int) (done func(), err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if most > 0 && t.inflight[key] >= most {
-		return nil, kb.Errorf(kb.CodeResourceExhausted, kb.ReasonAnswersBusy, "%s has reached this node's limit of %d concurrent answers. Retry when one has finished.", who, most).
-			With("limit", fmt.Sprint(most)).After(time.Second)
-	}
-	if t.inflight == nil {
-		t.inflight = make(map[string]int)
-	}
-	t.inflight[key]++
-	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if t.inflight[key]--; t.inflight[key] == 0 {
-			delete(t.inflight, key)
-		}
-	}, nil
 }

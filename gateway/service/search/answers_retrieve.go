@@ -30,7 +30,9 @@ func (s answers) retrieve(ctx context.Context, req *v1.AskRequest, used *TokenUs
 	}
 	req.History = nil
 	for _, t := range out.history {
-		req.History = append(req.History, &v1.Turn{Question: t.Question, Answer: t.Answer})
+		if courtesyReply(t.Question) == "" { // a follow-up refers to the question before a thanks
+			req.History = append(req.History, &v1.Turn{Question: t.Question, Answer: t.Answer})
+		}
 	}
 	out.plan = s.cfg.Answers.Plan(ctx, req, used)
 	out.found = proto.CloneOf(out.found) // the result cache shares the response with other callers

@@ -23,6 +23,12 @@ func (s qualities) ListUnansweredQuestions(ctx context.Context, req *v1.ListUnan
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListUnanswered{ListUnanswered: req}})
 }
 
+// ListFrequentQueries implements the service.
+func (s qualities) ListFrequentQueries(ctx context.Context, req *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error) {
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetFrequent,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFrequent{ListFrequent: req}})
+}
+
 // DeleteUnansweredQuestions implements the service.
 func (s qualities) DeleteUnansweredQuestions(ctx context.Context, req *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error) {
 	_, err := service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetDone,

@@ -19,12 +19,12 @@ type Config struct {
 type base struct {
 	*service.Backend
 	cfg       Config
-	answering inflightLimiter
+	answering answerQueue
 }
 
 // Register adds the services to the server of tenants.
 func Register(s *connect.Server, backend *service.Backend, cfg Config) {
-	b := &base{Backend: backend, cfg: cfg}
+	b := &base{Backend: backend, cfg: cfg, answering: answerQueue{slots: cfg.AnswersAtOnce}}
 	granaryv1connect.RegisterSearchServiceHandler(s, searches{b})
 	granaryv1connect.RegisterAskServiceHandler(s, answers{b})
 	granaryv1connect.RegisterQualityServiceHandler(s, qualities{b})

@@ -27,6 +27,8 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 		return nil, kb.UpgradeUnfinished()
 	case len(req.GetKnowledgeBases()) > 0 || req.GetPageSize() > 0 || req.GetPageToken() != "":
 		return s.searchMany(ctx, req)
+	case req.GetAsYouType():
+		req.Query = s.completeQuery(ctx, id, req)
 	}
 	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}}, "")
 	if err := rpc.Check(reply.GetSearch(), err); err != nil {

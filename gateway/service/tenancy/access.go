@@ -20,7 +20,7 @@ type access struct{ *base }
 // WhoAmI implements the service.
 func (s access) WhoAmI(ctx context.Context, _ *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
 	p := caller.FromContext(ctx).Principal
-	out := &v1.WhoAmIResponse{Tenant: rpc.TenantsPrefix + p.Tenant, Subject: p.Subject, AnswersConfigured: s.cfg.AnswersConfigured}
+	out := &v1.WhoAmIResponse{Tenant: rpc.TenantsPrefix + p.Tenant, Subject: p.Subject, AnswersConfigured: s.cfg.AnswersConfigured && p.MayChat()}
 	for _, g := range p.Grants {
 		out.Grants = append(out.Grants, &v1.AccessGrant{Role: string(g.Role), Workspace: g.Workspace, KnowledgeBase: g.KnowledgeBase, AllDocuments: g.AllDocuments})
 	}

@@ -89,12 +89,18 @@ func (s access) normalizeScope(in *v1.TokenScope) (*v1.TokenScope, error) {
 			return nil, rpc.Invalid(kb.ReasonRequestInvalid, fmt.Sprintf("scope.groups[%d]", i), "A group must not contain control or invisible characters.")
 		}
 	}
-	for i, pattern := range out.AllowedOrigins {
+	out.AllowInstructions = in.GetAllowInstructions()
+	return out, cmp.Or(checkOrigins("scope", out.AllowedOrigins), s.cfg.CheckScopeFilter(out.Filter))
+}
+
+// checkOrigins validates the field allowed_origins of the message at a path.
+func checkOrigins(path string, patterns []string) error {
+	for i, pattern := range patterns {
 		if err := origin.Check(pattern); err != nil {
-			return nil, rpc.Invalid(kb.ReasonRequestInvalid, fmt.Sprintf("scope.allowed_origins[%d]", i), "The origin %v.", err)
+			return rpc.Invalid(kb.ReasonRequestInvalid, fmt.Sprintf("%s.allowed_origins[%d]", path, i), "The origin %v.", err)
 		}
 	}
-	return out, s.cfg.CheckScopeFilter(out.Filter)
+	return nil
 }
 
 // checkDelegation fails unless the token could search each of its knowledge bases now. A mistake is then

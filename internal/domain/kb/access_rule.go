@@ -158,6 +158,8 @@ type Reader struct {
 	// GroupsIncomplete means that the reader may be in groups that are not listed. It then matches
 	// every denied group, but only the listed allowed ones.
 	GroupsIncomplete bool
+	// Public marks the holder of a public key, who passes no rule. In a source system, "everyone" means the organization.
+	Public bool
 	// Filter reports whether a document matches the filter of the reader's scoped token. It is nil without one.
 	// Rules use it only for metadata that the index does not have. FilterText identifies it in cache keys.
 	Filter     func(*Document) bool
@@ -174,6 +176,9 @@ func NewReader(principals []string) Reader {
 
 // CacheKey is equal for readers that see the same documents under any rules.
 func (r *Reader) CacheKey() string {
+	if r.Public {
+		return "!" + r.FilterText
+	}
 	if r.GroupsIncomplete {
 		return "?" + string(r.Digest) + r.FilterText
 	}
@@ -200,7 +205,7 @@ func contains(sorted []string, s string) bool {
 
 // Passes reports whether a rule lets the reader see its documents. Nobody passes an unresolved reference.
 func (r *Reader) Passes(rule *AccessRule) bool {
-	if rule == nil || rule.isReference() || r.matchesAny(rule.Deny) {
+	if r.Public || rule == nil || rule.isReference() || r.matchesAny(rule.Deny) {
 		return false
 	}
 	if r.GroupsIncomplete && slices.ContainsFunc(rule.Deny, func(p string) bool { return strings.HasPrefix(p, GroupPrefix) }) {

@@ -115,6 +115,8 @@ const (
 	ReasonAnswerNotFound        = "ANSWER_NOT_FOUND"
 	ReasonResearchNotAllowed    = "RESEARCH_NOT_ALLOWED"
 	ReasonLLMTokenLimit         = "LLM_TOKEN_LIMIT"
+	ReasonChatDisabled          = "CHAT_DISABLED"
+	ReasonChatBudget            = "CHAT_BUDGET_LIMIT"
 	ReasonAnswersBusy           = "ANSWERS_BUSY"
 	ReasonAnswersUnavailable    = "ANSWERS_UNAVAILABLE"
 

@@ -30,6 +30,7 @@ const (
 type Config struct {
 	Chunking  ChunkingConfig  `json:"chunking,omitzero"`
 	Embedding EmbeddingConfig `json:"embedding,omitzero"`
+	Assistant AssistantConfig `json:"assistant,omitzero"`
 	Retrieval RetrievalConfig `json:"retrieval,omitzero"`
 }
 
@@ -289,6 +290,11 @@ var configFields = map[string]func(dst, src *Config){
 	"config.retrieval.diversity":        func(d, s *Config) { d.Retrieval.Diversity = s.Retrieval.Diversity },
 	"config.retrieval.typo_tolerance":   func(d, s *Config) { d.Retrieval.TypoTolerance = s.Retrieval.TypoTolerance },
 	"config.retrieval.synonyms":         func(d, s *Config) { d.Retrieval.Synonyms = s.Retrieval.Synonyms },
+
+	"config.assistant":                   func(d, s *Config) { d.Assistant = s.Assistant },
+	"config.assistant.instructions":      func(d, s *Config) { d.Assistant.Instructions = s.Assistant.Instructions },
+	"config.assistant.greeting":          func(d, s *Config) { d.Assistant.Greeting = s.Assistant.Greeting },
+	"config.assistant.starter_questions": func(d, s *Config) { d.Assistant.StarterQuestions = s.Assistant.StarterQuestions },
 
 	"config.retrieval.max_per_document":       func(d, s *Config) { d.Retrieval.MaxPerDocument = s.Retrieval.MaxPerDocument },
 	"config.retrieval.recency_weight":         func(d, s *Config) { d.Retrieval.RecencyWeight = s.Retrieval.RecencyWeight },

@@ -29,6 +29,8 @@ type APIKey struct {
 
 	CallsPerMinute     int32 `json:"calls_per_minute,omitempty"`     // 0: only the tenant's limit applies
 	CreateScopedTokens bool  `json:"create_scoped_tokens,omitempty"` // allowed without the admin role
+
+	Public *PublicKey `json:"public,omitempty"` // set for a public key, which has no MAC
 }
 
 // Binding gives a subject a role, in addition to what its token says.
@@ -336,6 +338,8 @@ func (t *Tenant) ImportAccess(giver []Grant, workspaces []Workspace, bindings []
 func (t *Tenant) applyAccess(e kb.Event) bool {
 	switch e := e.(type) {
 	case *KeyCreated:
+		t.keys = put(t.keys, e.Key, keyID)
+	case *KeyUpdated:
 		t.keys = put(t.keys, e.Key, keyID)
 	case *KeyRevoked:
 		t.keys = remove(t.keys, e.ID, keyID)

@@ -1,6 +1,7 @@
 package tenant
 
 import (
+	"net/netip"
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -26,16 +27,24 @@ func EndUserOf(subject, address string) string {
 	case strings.HasPrefix(subject, kb.KeyPrefix):
 		return ""
 	case subject == AnonymousSubject:
-		return subject + "/" + address
+		return subject + "/" + networkOf(address)
 	}
 	return subject
+}
+
+// networkOf returns an IPv4 address as it is, and the /56 of an IPv6 address, which is what one subscriber often has.
+func networkOf(address string) string {
+	if ip, err := netip.ParseAddr(address); err == nil && ip.Is6() {
+		return netip.PrefixFrom(ip, 56).Masked().String()
+	}
+	return address
 }
 
 // Of returns the meter of this kind for one end user.
 func (m Meter) Of(user string) Meter { return m + "/" + Meter(user) }
 
 // IsDurable reports whether the meter's usage is stored. The others start over with a new owner, and have no burst.
-func (m Meter) IsDurable() bool { return m.Kind() == m }
+func (m Meter) IsDurable() bool { return m.Kind() == m || m.Kind() == MeterChatBudget }
 
 // UserShare returns how much of a limit one end user may use: half of the share of all end users, rounded up.
 func UserShare(limit int64) int64 {

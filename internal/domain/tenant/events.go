@@ -66,6 +66,10 @@ type (
 	KeyCreated struct {
 		Key APIKey `json:"key"`
 	}
+	// KeyUpdated changes the limits of a public key.
+	KeyUpdated struct {
+		Key APIKey `json:"key"`
+	}
 	// KeyRevoked revokes an API key permanently.
 	KeyRevoked struct {
 		ID string `json:"id"`
@@ -112,6 +116,7 @@ func (*DeleteRequested) Type() string  { return "tenant.delete_requested" }
 func (*Undeleted) Type() string        { return "tenant.undeleted" }
 func (*PurgeStarted) Type() string     { return "tenant.purge_started" }
 func (*KeyCreated) Type() string       { return "tenant.key_created" }
+func (*KeyUpdated) Type() string       { return "tenant.key_updated" }
 func (*KeyRevoked) Type() string       { return "tenant.key_revoked" }
 func (*RoleBound) Type() string        { return "tenant.role_bound" }
 func (*RoleUnbound) Type() string      { return "tenant.role_unbound" }
@@ -127,6 +132,6 @@ func Events() []kb.Event {
 		&Resumed{}, &DeleteRequested{}, &Undeleted{}, &PurgeStarted{}, &KeyCreated{}, &KeyRevoked{},
 		&RoleBound{}, &RoleUnbound{}, &WorkspaceSet{}, &WorkspaceRemoved{}, &WebhookSet{}, &WebhookRemoved{},
 		&FileAdded{}, &FileDeleteRequested{}, &FileDeleted{}, &FilesDue{},
-		&GroupChanged{}, &GroupDeleted{},
+		&GroupChanged{}, &GroupDeleted{}, &KeyUpdated{},
 	}
 }

@@ -40,7 +40,9 @@ func (m Meter) Kind() Meter {
 // Period returns the length of the meter's windows, or 0 for an unknown meter.
 func (m Meter) Period() time.Duration {
 	switch m.Kind() {
-	case MeterCalls, MeterUserCalls:
+	case MeterChatBudget:
+		return 24 * time.Hour
+	case MeterCalls, MeterUserCalls, MeterVisitorCalls:
 		return time.Hour
 	case MeterVectors, MeterUserVectors, MeterCredential:
 		return time.Minute
@@ -61,6 +63,8 @@ func (m Meter) Base(l settings.Limits) int64 {
 		return max(0, l.VectorOperationsPerMinute)
 	case MeterUserCalls:
 		return UserShare(l.APICallsPerHour)
+	case MeterVisitorCalls:
+		return visitorShare(l.APICallsPerHour)
 	case MeterUserVectors:
 		return UserShare(l.VectorOperationsPerMinute)
 	}
@@ -160,7 +164,7 @@ func NewRate(m Meter, rec *RateRecord) *Rate {
 func (r *Rate) Roll(now time.Time, base int64) {
 	w := r.meter.window(now)
 	switch {
-	case !r.began:
+	case !r.began, w > r.window && r.meter.Kind() == MeterChatBudget: // a budget has neither burst nor debt
 		r.startWindow(w, 0, 0)
 	case w > r.window:
 		r.startWindow(w, r.nextBank(w, base), max(0, r.granted-r.total(base)))

@@ -57,6 +57,11 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	t.keys = slices.DeleteFunc(t.keys, func(k APIKey) bool {
 		return !slices.ContainsFunc(present.keys, func(p APIKey) bool { return p.ID == k.ID }) && withhold("apiKeys/"+k.ID)
 	})
+	for i, k := range t.keys {
+		if now, found := present.Key(k.ID); found {
+			t.keys[i].Public = now.Public // its limits may have been tightened
+		}
+	}
 	t.bindings = slices.DeleteFunc(t.bindings, func(b Binding) bool {
 		return len(present.reduce(b)) > 0 && withhold("roles/"+b.Subject)
 	})

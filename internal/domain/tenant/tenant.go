@@ -202,6 +202,7 @@ func (t *Tenant) Apply(seq int64, e kb.Event) error {
 		if at, listed := t.find(e.ID); listed {
 			t.tombstones = append(t.tombstones[max(0, len(t.tombstones)+1-maxTombstones):], t.kbs[at])
 			t.kbs = slices.Delete(t.kbs, at, at+1)
+			t.dropPublicKeys(e.ID)
 		}
 	default:
 		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) && !t.applyFile(seq, e) {
@@ -228,6 +229,9 @@ func (t *Tenant) PurgeTombstone() *Tenant {
 
 // put inserts or replaces a knowledge base's entry.
 func (t *Tenant) put(e KBEntry) {
+	if t.Lists(e.ID) && !t.ListsUID(e.ID, e.UID) {
+		t.dropPublicKeys(e.ID)
+	}
 	at, listed := t.find(e.ID)
 	if listed {
 		t.kbs[at] = e

@@ -59,7 +59,8 @@ var layoutEntry = regexp.MustCompile(`[A-Za-z]\d*`)
 
 // blocksOf returns the blocks of a chunk.
 func blocksOf(c pipeline.Chunk) (out []block) {
-	for _, entry := range layoutEntry.FindAllString(c.Layout, -1) {
+	layout, _, _ := strings.Cut(c.Layout, " ") // see SetAnchors
+	for _, entry := range layoutEntry.FindAllString(layout, -1) {
 		offset, err := strconv.Atoi(entry[1:])
 		out = append(out, block{letter: entry[0], start: c.Start + min(offset, c.End-c.Start), continued: err != nil})
 	}

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
+	"time"
 
 	"github.com/pressly/goose/v3"
 )
@@ -68,4 +70,15 @@ func (m Migrations) Check(noted map[int64]Migration) error {
 		}
 	}
 	return nil
+}
+
+// LogApplied writes one line for a run of migrations, unless it was empty.
+func LogApplied(log *slog.Logger, applied []*goose.MigrationResult) {
+	var took time.Duration
+	for _, m := range applied {
+		took += m.Duration
+	}
+	if n := len(applied); n > 0 {
+		log.Info("schema migrated", "version", applied[n-1].Source.Version, "migrations", n, "took", took)
+	}
 }

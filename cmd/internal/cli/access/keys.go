@@ -87,6 +87,9 @@ func grantTexts(grants []*granaryv1.AccessGrant) string {
 }
 
 func keyPermissions(k *granaryv1.ApiKey) string {
+	if k.GetPublicKey() != nil {
+		return "public key of knowledge base " + k.GetPublicKey().GetKnowledgeBase()
+	}
 	if k.GetCreateScopedTokens() {
 		return grantTexts(k.GetGrants()) + ", can create scoped tokens"
 	}
@@ -137,7 +140,7 @@ once, when it is created.`,
 		Example: `  granary key create ci --role editor --kb handbook --expires 90d
   granary key revoke jb2xg4tfmzuwk3lp`,
 	}))
-	cmd.AddCommand(newKeyCreateCmd(a), newKeyGetCmd(a), newKeyListCmd(a), newKeyRevokeCmd(a))
+	cmd.AddCommand(newKeyCreateCmd(a), newKeyPublicCmd(a), newKeyUpdateCmd(a), newKeyGetCmd(a), newKeyListCmd(a), newKeyRevokeCmd(a))
 	return cmd
 }
 
@@ -193,7 +196,7 @@ func newKeyGetCmd(a *cmdutil.App) *cobra.Command {
 			res, err := cmdutil.Call(ctx, s, s.Access.GetApiKey, &granaryv1.GetApiKeyRequest{Name: args[0]})
 			return out.Show(res, err, func() {
 				k := res.GetApiKey()
-				out.Pairs(nil, [][2]string{
+				out.Pairs(nil, append([][2]string{
 					{"id", resource.KeyID(k.GetName())},
 					{"display name", k.GetDisplayName()},
 					{"roles", keyPermissions(k)},
@@ -201,7 +204,7 @@ func newKeyGetCmd(a *cmdutil.App) *cobra.Command {
 					{"created", output.Time(k.GetCreateTime()) + " by " + k.GetCreatedBy()},
 					{"expires", cmp.Or(output.Time(k.GetExpireTime()), "never")},
 					{"last used", cmp.Or(output.Time(k.GetLastUsedTime()), "never")},
-				})
+				}, publicKeyPairs(s, k.GetPublicKey())...))
 			})
 		}),
 	}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,6 +30,7 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 	f.StringSliceVar(&scope.KnowledgeBases, "kb", nil, "knowledge base that the token can search (required, repeatable)")
 	f.StringVar(&scope.User, "user", "", "your id of the end user (default: an anonymous visitor)")
 	f.StringArrayVar(&scope.Groups, "group", nil, "group of the end user (repeatable)")
+	f.BoolVar(&scope.AllowInstructions, "allow-instructions", false, "let the holder replace the assistant's instructions")
 	filters := f.StringArray("filter", nil, "filter expression that hides all other documents")
 	f.StringSliceVar(&scope.AllowedOrigins, "origin", nil, "web origin that requests must come from (repeatable) (default: any)")
 	f.Int32Var(&scope.CallsPerMinute, "rate-limit", 0, "calls per minute (default 120)")
@@ -40,13 +42,21 @@ You must be an admin of the knowledge bases, or use an API key created with --sc
 			return cmdutil.Usagef("--kb is required")
 		case f.Changed("user") && scope.GetUser() == "": // probably an unset variable
 			return cmdutil.Usagef("--user must not be empty; omit it for an anonymous visitor")
-		case len(*filters) > 1 || len(*filters) == 1 && (*filters)[0] == "": // either would allow more than intended
-			return cmdutil.Usagef("--filter must be one expression that is not empty; join conditions with AND")
-		case len(*filters) == 1:
-			scope.Filter = (*filters)[0]
+		}
+		var err error
+		if scope.Filter, err = oneFilter(*filters); err != nil {
+			return err
 		}
 		res, err := cmdutil.Call(ctx, s, s.Access.CreateScopedToken, &granaryv1.CreateScopedTokenRequest{Scope: scope, Ttl: durationpb.New(*ttl)})
 		return out.Show(res, err, func() { out.Printf("%s\n", res.GetToken()) })
 	})
 	return cmd
+}
+
+// oneFilter returns the value of --filter. An empty or a second one would allow more than intended.
+func oneFilter(given []string) (string, error) {
+	if len(given) > 1 || len(given) == 1 && given[0] == "" {
+		return "", cmdutil.Usagef("--filter must be one expression that is not empty; join conditions with AND")
+	}
+	return strings.Join(given, ""), nil
 }

@@ -37,7 +37,7 @@ Figures that the cited passages do not support are marked "not in the source".`,
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,
 		Args: cmdutil.MinArgs("KB", "QUESTION"),
 	})
-	req := &granaryv1.AskRequest{Steps: true}
+	req := &granaryv1.AskRequest{Steps: true, Wait: true}
 	cmd.Flags().StringVar(&req.Filter, "filter", "", "filter `expression` on document fields and metadata")
 	cmd.Flags().Int64Var(&req.MinRevision, "min-revision", 0, "wait for this revision before searching (read-your-writes)")
 	cmd.Flags().Int64Var(&req.AsOfRevision, "as-of-revision", 0, "search the documents as they were at this revision (point-in-time search)")
@@ -106,6 +106,8 @@ func (r *reply) show(m *granaryv1.AskResponse) error {
 		noteFailures(r.Printer, m.GetFound())
 		r.hits = m.GetFound().GetHits()
 		noteCorrections(r.Printer, m.GetFound())
+	case m.GetQueuePosition() > 0:
+		r.Notef("waiting for other answers to finish: number %d in the queue", m.GetQueuePosition())
 	case m.GetStatement() != nil:
 		r.statement(m.GetStatement())
 	case m.GetEnd() != nil:

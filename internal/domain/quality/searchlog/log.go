@@ -1,5 +1,5 @@
-// Package searchlog keeps hourly search counts for one knowledge base, and the queries that had no
-// good result.
+// Package searchlog keeps hourly search counts for one knowledge base, its most frequent queries, and those
+// that had no good result.
 //
 // A search only updates memory. Pending counts are merged into one stored value after a minute, so
 // a crash loses up to a minute. The value is bounded by [Days] and [MaxQuestions].
@@ -35,7 +35,7 @@ func (c Count) plus(o Count) Count {
 	return Count{c.Searches + o.Searches, c.Unanswered + o.Unanswered, c.Took + o.Took}
 }
 
-// Question is a query that had no good result.
+// Question is a query and its counts.
 type Question struct {
 	Query    string    `json:"query"`
 	Searches int64     `json:"searches,omitempty"`
@@ -45,8 +45,9 @@ type Question struct {
 
 // Log holds the search statistics. Its JSON is the stored format.
 type Log struct {
-	Hours     map[int64]Count     `json:"hours,omitempty"`     // since 1970
-	Questions map[string]Question `json:"questions,omitempty"` // by kb.QuestionKey
+	Hours     map[int64]Count `json:"hours,omitempty"`     // since 1970
+	Questions tally           `json:"questions,omitempty"` // those without a good result
+	Queries   tally           `json:"queries,omitempty"`   // all
 }
 
 func hourOf(t time.Time) int64 { return t.Unix() / 3600 }
@@ -60,9 +61,15 @@ func (l *Log) Sum(from time.Time, span time.Duration) (sum Count) {
 }
 
 // Unanswered lists the questions, the most frequent first.
-func (l *Log) Unanswered() []Question {
-	return slices.SortedFunc(maps.Values(l.Questions), byFrequency)
-}
+func (l *Log) Unanswered() []Question { return l.Questions.sorted() }
+
+// Frequent lists the most frequent queries, in that order.
+func (l *Log) Frequent() []Question { return l.Queries.sorted()[:min(len(l.Queries), MaxQuestions/2)] }
+
+// tally counts a bounded number of queries, by [kb.QuestionKey].
+type tally map[string]Question
+
+func (t tally) sorted() []Question { return slices.SortedFunc(maps.Values(t), byFrequency) }
 
 func byFrequency(a, b Question) int {
 	return cmp.Or(cmp.Compare(b.Searches+b.Reports, a.Searches+a.Reports), byRecency(a, b))
@@ -81,19 +88,36 @@ func (l *Log) count(hour int64, c Count) {
 	l.Hours[hour] = l.Hours[hour].plus(c)
 }
 
-func (l *Log) addQuestion(key string, q Question) {
-	if l.Questions == nil {
-		l.Questions = make(map[string]Question)
+// with counts a query, and returns the tally. It accepts nil.
+func (t tally) with(key string, q Question) tally {
+	if key == "" {
+		return t
 	}
-	if was, ok := l.Questions[key]; ok {
+	if t == nil {
+		t = make(tally)
+	}
+	if was, ok := t[key]; ok {
 		q.Query, q.Searches, q.Reports = was.Query, q.Searches+was.Searches, q.Reports+was.Reports
 		if was.Last.After(q.Last) {
 			q.Last = was.Last
 		}
 	}
-	l.Questions[key] = q
-	if len(l.Questions) > 2*MaxQuestions { // amortized, to keep searches cheap
-		l.prune()
+	if t[key] = q; len(t) > 2*MaxQuestions { // amortized, to keep searches cheap
+		t.prune()
+	}
+	return t
+}
+
+// prune keeps the most frequent questions in half of the capacity and the newest in the other
+// half. Otherwise a new question could never become frequent.
+func (t tally) prune() {
+	if len(t) <= MaxQuestions {
+		return
+	}
+	rare := t.sorted()[MaxQuestions/2:]
+	slices.SortFunc(rare, byRecency)
+	for _, q := range rare[MaxQuestions/2:] {
+		delete(t, kb.QuestionKey(q.Query))
 	}
 }
 
@@ -102,27 +126,24 @@ func (l *Log) add(more Log) {
 		l.count(hour, c)
 	}
 	for key, q := range more.Questions {
-		l.addQuestion(key, q)
+		l.Questions = l.Questions.with(key, q)
+	}
+	for key, q := range more.Queries {
+		l.Queries = l.Queries.with(key, q)
 	}
 }
 
-// prune keeps the most frequent questions in half of the capacity and the newest in the other
-// half. Otherwise a new question could never become frequent.
 func (l *Log) prune() {
-	if len(l.Questions) <= MaxQuestions {
-		return
-	}
-	rare := l.Unanswered()[MaxQuestions/2:]
-	slices.SortFunc(rare, byRecency)
-	for _, q := range rare[MaxQuestions/2:] {
-		delete(l.Questions, kb.QuestionKey(q.Query))
-	}
+	l.Questions.prune()
+	l.Queries.prune()
 }
 
 func (l *Log) expire(now time.Time) {
 	oldest := now.Add(-retention)
 	maps.DeleteFunc(l.Hours, func(hour int64, _ Count) bool { return hour < hourOf(oldest) })
-	maps.DeleteFunc(l.Questions, func(_ string, q Question) bool { return q.Last.Before(oldest) })
+	for _, t := range []tally{l.Questions, l.Queries} {
+		maps.DeleteFunc(t, func(_ string, q Question) bool { return q.Last.Before(oldest) })
+	}
 }
 
 // truncateQuery returns the stored form of a query. Control characters, which take six bytes in

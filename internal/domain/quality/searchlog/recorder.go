@@ -44,23 +44,20 @@ func (r *Recorder) key() string { return "searches/" + r.cfg.Scope.UID }
 
 // Searched records a search.
 func (r *Recorder) Searched(query string, took time.Duration, answered bool) {
-	now, c := r.cfg.Now(), Count{Searches: 1, Took: took}
-	if !answered {
-		c.Unanswered = 1
-		r.addQuestion(Question{Query: truncateQuery(query), Searches: 1, Last: now})
-	}
-	r.update(func(l *Log) { l.count(hourOf(now), c) })
+	q, c := Question{Query: truncateQuery(query), Searches: 1, Last: r.cfg.Now()}, Count{Searches: 1, Took: took}
+	key := kb.QuestionKey(q.Query)
+	r.update(func(l *Log) {
+		if l.Queries = l.Queries.with(key, q); !answered {
+			l.Questions, c.Unanswered = l.Questions.with(key, q), 1
+		}
+		l.count(hourOf(q.Last), c)
+	})
 }
 
 // RecordNoResult records feedback that a query had no good result.
 func (r *Recorder) RecordNoResult(query string) {
-	r.addQuestion(Question{Query: truncateQuery(query), Reports: 1, Last: r.cfg.Now()})
-}
-
-func (r *Recorder) addQuestion(q Question) {
-	if key := kb.QuestionKey(q.Query); key != "" {
-		r.update(func(l *Log) { l.addQuestion(key, q) })
-	}
+	q := Question{Query: truncateQuery(query), Reports: 1, Last: r.cfg.Now()}
+	r.update(func(l *Log) { l.Questions = l.Questions.with(kb.QuestionKey(q.Query), q) })
 }
 
 func (r *Recorder) update(change func(*Log)) {
@@ -172,7 +169,9 @@ func (r *Recorder) store(ctx context.Context, more Log, forget []string) error {
 	l.add(more)
 	l.prune()
 	for _, query := range forget {
-		delete(l.Questions, kb.QuestionKey(truncateQuery(query)))
+		key := kb.QuestionKey(truncateQuery(query))
+		delete(l.Questions, key)
+		delete(l.Queries, key)
 	}
 	var data bytes.Buffer
 	encoder := json.NewEncoder(&data)

@@ -16,6 +16,8 @@ type Builder struct {
 	Blocks []pipeline.Block
 	Page   int // page given to new blocks
 
+	Anchors map[int]string // see [pipeline.Parsed]; nil if they are not wanted
+
 	listing bool // code that follows code is its next line
 }
 

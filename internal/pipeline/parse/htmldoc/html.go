@@ -26,12 +26,16 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		t.Text = pagerules.DropRepeated(j.In.MediaType, page, t.Text)
 	}
 	b := j.NewBuilder()
+	b.Anchors = make(map[int]string)
 	head, err := styledPage(b, t.Text, selected, nil)
 	if err != nil {
 		return nil, err
 	}
 	out := b.Done(core.TypeHTML)
 	out.Charset, out.Warnings = t.Charset, t.Warnings
+	if len(b.Anchors) > 0 {
+		out.Anchors = b.Anchors
+	}
 	if head.noMatch {
 		out.Warnings = append(out.Warnings, warnNoMatch)
 	}

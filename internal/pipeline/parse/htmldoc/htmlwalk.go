@@ -120,7 +120,7 @@ func (w *htmlWalk) wholeBlock(n *html.Node) (bool, error) {
 		if text != "" {
 			text, w.item, w.number = w.number+text, false, ""
 		}
-		return true, w.b.Heading(int(n.Data[1]-'0'), text)
+		return true, addHeading(w.b, n, text)
 	case atom.Pre, atom.Listing, atom.Xmp, atom.Textarea:
 		if err := w.loneNumber(); err != nil {
 			return true, err

@@ -12,6 +12,7 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	emptypb "google.golang.org/protobuf/types/known/emptypb"
+	fieldmaskpb "google.golang.org/protobuf/types/known/fieldmaskpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -153,7 +154,8 @@ type WhoAmIResponse struct {
 	// The token says that its groups are incomplete, so every rule that denies a group hides its
 	// documents from the caller.
 	GroupsIncomplete bool `protobuf:"varint,51,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
-	// The server has an LLM, so AskService.Ask can generate answers.
+	// The server has an LLM, so AskService.Ask can generate answers. False for a public key
+	// without a chat budget.
 	AnswersConfigured bool `protobuf:"varint,140,opt,name=answers_configured,json=answersConfigured,proto3" json:"answers_configured,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -270,8 +272,10 @@ type ApiKey struct {
 	CallsPerMinute int32 `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
 	// The key can create scoped tokens without the admin role.
 	CreateScopedTokens bool `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Set only for a public key.
+	PublicKey     *PublicKey `protobuf:"bytes,200,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApiKey) Reset() {
@@ -365,6 +369,13 @@ func (x *ApiKey) GetCreateScopedTokens() bool {
 		return x.CreateScopedTokens
 	}
 	return false
+}
+
+func (x *ApiKey) GetPublicKey() *PublicKey {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
 }
 
 type CreateApiKeyRequest struct {
@@ -758,6 +769,380 @@ func (x *RevokeApiKeyRequest) GetRequestId() string {
 	return ""
 }
 
+// The text and the restrictions of a public key.
+type PublicKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key, for the widget or as "Authorization: Bearer ...". It is not a secret.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// Id of the knowledge base.
+	KnowledgeBase string `protobuf:"bytes,2,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Documents that do not match appear not to exist.
+	Filter        string           `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Limits        *PublicKeyLimits `protobuf:"bytes,4,opt,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublicKey) Reset() {
+	*x = PublicKey{}
+	mi := &file_granary_v1_access_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublicKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublicKey) ProtoMessage() {}
+
+func (x *PublicKey) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublicKey.ProtoReflect.Descriptor instead.
+func (*PublicKey) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PublicKey) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *PublicKey) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *PublicKey) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *PublicKey) GetLimits() *PublicKeyLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// The settings of a public key that can be changed. A visitor is a client address.
+type PublicKeyLimits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Web origins, as in TokenScope. The server's hosted page is always allowed. Default: any.
+	AllowedOrigins []string `protobuf:"bytes,1,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`
+	// The rate limit of each visitor. Default: 60.
+	CallsPerMinute int32 `protobuf:"varint,2,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
+	// The chat budget of all visitors together, per UTC day. Default: 0, which turns chat off.
+	AnswersPerDay int32 `protobuf:"varint,3,opt,name=answers_per_day,json=answersPerDay,proto3" json:"answers_per_day,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublicKeyLimits) Reset() {
+	*x = PublicKeyLimits{}
+	mi := &file_granary_v1_access_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublicKeyLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublicKeyLimits) ProtoMessage() {}
+
+func (x *PublicKeyLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublicKeyLimits.ProtoReflect.Descriptor instead.
+func (*PublicKeyLimits) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PublicKeyLimits) GetAllowedOrigins() []string {
+	if x != nil {
+		return x.AllowedOrigins
+	}
+	return nil
+}
+
+func (x *PublicKeyLimits) GetCallsPerMinute() int32 {
+	if x != nil {
+		return x.CallsPerMinute
+	}
+	return 0
+}
+
+func (x *PublicKeyLimits) GetAnswersPerDay() int32 {
+	if x != nil {
+		return x.AnswersPerDay
+	}
+	return 0
+}
+
+type CreatePublicKeyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	DisplayName   string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	// A filter expression, as in TokenScope. It cannot be changed later.
+	Filter string           `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Limits *PublicKeyLimits `protobuf:"bytes,4,opt,name=limits,proto3" json:"limits,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreatePublicKeyRequest) Reset() {
+	*x = CreatePublicKeyRequest{}
+	mi := &file_granary_v1_access_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreatePublicKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreatePublicKeyRequest) ProtoMessage() {}
+
+func (x *CreatePublicKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreatePublicKeyRequest.ProtoReflect.Descriptor instead.
+func (*CreatePublicKeyRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CreatePublicKeyRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *CreatePublicKeyRequest) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *CreatePublicKeyRequest) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *CreatePublicKeyRequest) GetLimits() *PublicKeyLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *CreatePublicKeyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type CreatePublicKeyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ApiKey        *ApiKey                `protobuf:"bytes,1,opt,name=api_key,json=apiKey,proto3" json:"api_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreatePublicKeyResponse) Reset() {
+	*x = CreatePublicKeyResponse{}
+	mi := &file_granary_v1_access_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreatePublicKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreatePublicKeyResponse) ProtoMessage() {}
+
+func (x *CreatePublicKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreatePublicKeyResponse.ProtoReflect.Descriptor instead.
+func (*CreatePublicKeyResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *CreatePublicKeyResponse) GetApiKey() *ApiKey {
+	if x != nil {
+		return x.ApiKey
+	}
+	return nil
+}
+
+type UpdatePublicKeyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: apiKeys/{id} or {id}.
+	Name   string           `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Limits *PublicKeyLimits `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
+	// The limits to update: allowed_origins, calls_per_minute or answers_per_day.
+	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,3,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdatePublicKeyRequest) Reset() {
+	*x = UpdatePublicKeyRequest{}
+	mi := &file_granary_v1_access_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdatePublicKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdatePublicKeyRequest) ProtoMessage() {}
+
+func (x *UpdatePublicKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdatePublicKeyRequest.ProtoReflect.Descriptor instead.
+func (*UpdatePublicKeyRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *UpdatePublicKeyRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UpdatePublicKeyRequest) GetLimits() *PublicKeyLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *UpdatePublicKeyRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
+	if x != nil {
+		return x.UpdateMask
+	}
+	return nil
+}
+
+func (x *UpdatePublicKeyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type UpdatePublicKeyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ApiKey        *ApiKey                `protobuf:"bytes,1,opt,name=api_key,json=apiKey,proto3" json:"api_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdatePublicKeyResponse) Reset() {
+	*x = UpdatePublicKeyResponse{}
+	mi := &file_granary_v1_access_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdatePublicKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdatePublicKeyResponse) ProtoMessage() {}
+
+func (x *UpdatePublicKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdatePublicKeyResponse.ProtoReflect.Descriptor instead.
+func (*UpdatePublicKeyResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *UpdatePublicKeyResponse) GetApiKey() *ApiKey {
+	if x != nil {
+		return x.ApiKey
+	}
+	return nil
+}
+
 // The end user of a scoped token, and the token's restrictions.
 type TokenScope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -773,6 +1158,8 @@ type TokenScope struct {
 	// Web origins, such as https://app.example.com or https://*.example.com. If set, the Origin header
 	// of each request must match one of them.
 	AllowedOrigins []string `protobuf:"bytes,5,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`
+	// Lets the holder replace the assistant's instructions with AskRequest.instructions.
+	AllowInstructions bool `protobuf:"varint,200,opt,name=allow_instructions,json=allowInstructions,proto3" json:"allow_instructions,omitempty"`
 	// The token's rate limit. Default: 120.
 	CallsPerMinute int32 `protobuf:"varint,6,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
 	// Allows research mode in Ask, which uses several times the LLM tokens of a default answer.
@@ -783,7 +1170,7 @@ type TokenScope struct {
 
 func (x *TokenScope) Reset() {
 	*x = TokenScope{}
-	mi := &file_granary_v1_access_proto_msgTypes[11]
+	mi := &file_granary_v1_access_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +1182,7 @@ func (x *TokenScope) String() string {
 func (*TokenScope) ProtoMessage() {}
 
 func (x *TokenScope) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[11]
+	mi := &file_granary_v1_access_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +1195,7 @@ func (x *TokenScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenScope.ProtoReflect.Descriptor instead.
 func (*TokenScope) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TokenScope) GetKnowledgeBases() []string {
@@ -846,6 +1233,13 @@ func (x *TokenScope) GetAllowedOrigins() []string {
 	return nil
 }
 
+func (x *TokenScope) GetAllowInstructions() bool {
+	if x != nil {
+		return x.AllowInstructions
+	}
+	return false
+}
+
 func (x *TokenScope) GetCallsPerMinute() int32 {
 	if x != nil {
 		return x.CallsPerMinute
@@ -872,7 +1266,7 @@ type CreateScopedTokenRequest struct {
 
 func (x *CreateScopedTokenRequest) Reset() {
 	*x = CreateScopedTokenRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[12]
+	mi := &file_granary_v1_access_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -884,7 +1278,7 @@ func (x *CreateScopedTokenRequest) String() string {
 func (*CreateScopedTokenRequest) ProtoMessage() {}
 
 func (x *CreateScopedTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[12]
+	mi := &file_granary_v1_access_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -897,7 +1291,7 @@ func (x *CreateScopedTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScopedTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateScopedTokenRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CreateScopedTokenRequest) GetScope() *TokenScope {
@@ -925,7 +1319,7 @@ type CreateScopedTokenResponse struct {
 
 func (x *CreateScopedTokenResponse) Reset() {
 	*x = CreateScopedTokenResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[13]
+	mi := &file_granary_v1_access_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1331,7 @@ func (x *CreateScopedTokenResponse) String() string {
 func (*CreateScopedTokenResponse) ProtoMessage() {}
 
 func (x *CreateScopedTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[13]
+	mi := &file_granary_v1_access_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1344,7 @@ func (x *CreateScopedTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateScopedTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateScopedTokenResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateScopedTokenResponse) GetToken() string {
@@ -979,7 +1373,7 @@ type RoleBinding struct {
 
 func (x *RoleBinding) Reset() {
 	*x = RoleBinding{}
-	mi := &file_granary_v1_access_proto_msgTypes[14]
+	mi := &file_granary_v1_access_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1385,7 @@ func (x *RoleBinding) String() string {
 func (*RoleBinding) ProtoMessage() {}
 
 func (x *RoleBinding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[14]
+	mi := &file_granary_v1_access_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1398,7 @@ func (x *RoleBinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleBinding.ProtoReflect.Descriptor instead.
 func (*RoleBinding) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RoleBinding) GetSubject() string {
@@ -1032,7 +1426,7 @@ type SetRoleBindingRequest struct {
 
 func (x *SetRoleBindingRequest) Reset() {
 	*x = SetRoleBindingRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[15]
+	mi := &file_granary_v1_access_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1438,7 @@ func (x *SetRoleBindingRequest) String() string {
 func (*SetRoleBindingRequest) ProtoMessage() {}
 
 func (x *SetRoleBindingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[15]
+	mi := &file_granary_v1_access_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1451,7 @@ func (x *SetRoleBindingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoleBindingRequest.ProtoReflect.Descriptor instead.
 func (*SetRoleBindingRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetRoleBindingRequest) GetBinding() *RoleBinding {
@@ -1083,7 +1477,7 @@ type SetRoleBindingResponse struct {
 
 func (x *SetRoleBindingResponse) Reset() {
 	*x = SetRoleBindingResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[16]
+	mi := &file_granary_v1_access_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1489,7 @@ func (x *SetRoleBindingResponse) String() string {
 func (*SetRoleBindingResponse) ProtoMessage() {}
 
 func (x *SetRoleBindingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[16]
+	mi := &file_granary_v1_access_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1502,7 @@ func (x *SetRoleBindingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRoleBindingResponse.ProtoReflect.Descriptor instead.
 func (*SetRoleBindingResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetRoleBindingResponse) GetBinding() *RoleBinding {
@@ -1131,7 +1525,7 @@ type RemoveRoleBindingRequest struct {
 
 func (x *RemoveRoleBindingRequest) Reset() {
 	*x = RemoveRoleBindingRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[17]
+	mi := &file_granary_v1_access_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1537,7 @@ func (x *RemoveRoleBindingRequest) String() string {
 func (*RemoveRoleBindingRequest) ProtoMessage() {}
 
 func (x *RemoveRoleBindingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[17]
+	mi := &file_granary_v1_access_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1550,7 @@ func (x *RemoveRoleBindingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRoleBindingRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRoleBindingRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemoveRoleBindingRequest) GetSubject() string {
@@ -1201,7 +1595,7 @@ type ListRoleBindingsRequest struct {
 
 func (x *ListRoleBindingsRequest) Reset() {
 	*x = ListRoleBindingsRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[18]
+	mi := &file_granary_v1_access_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1607,7 @@ func (x *ListRoleBindingsRequest) String() string {
 func (*ListRoleBindingsRequest) ProtoMessage() {}
 
 func (x *ListRoleBindingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[18]
+	mi := &file_granary_v1_access_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1620,7 @@ func (x *ListRoleBindingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoleBindingsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoleBindingsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRoleBindingsRequest) GetSubject() string {
@@ -1261,7 +1655,7 @@ type ListRoleBindingsResponse struct {
 
 func (x *ListRoleBindingsResponse) Reset() {
 	*x = ListRoleBindingsResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[19]
+	mi := &file_granary_v1_access_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1667,7 @@ func (x *ListRoleBindingsResponse) String() string {
 func (*ListRoleBindingsResponse) ProtoMessage() {}
 
 func (x *ListRoleBindingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[19]
+	mi := &file_granary_v1_access_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1680,7 @@ func (x *ListRoleBindingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoleBindingsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoleBindingsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListRoleBindingsResponse) GetBindings() []*RoleBinding {
@@ -1318,7 +1712,7 @@ type Workspace struct {
 
 func (x *Workspace) Reset() {
 	*x = Workspace{}
-	mi := &file_granary_v1_access_proto_msgTypes[20]
+	mi := &file_granary_v1_access_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1724,7 @@ func (x *Workspace) String() string {
 func (*Workspace) ProtoMessage() {}
 
 func (x *Workspace) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[20]
+	mi := &file_granary_v1_access_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1737,7 @@ func (x *Workspace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Workspace.ProtoReflect.Descriptor instead.
 func (*Workspace) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Workspace) GetName() string {
@@ -1380,7 +1774,7 @@ type CreateWorkspaceRequest struct {
 
 func (x *CreateWorkspaceRequest) Reset() {
 	*x = CreateWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[21]
+	mi := &file_granary_v1_access_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1786,7 @@ func (x *CreateWorkspaceRequest) String() string {
 func (*CreateWorkspaceRequest) ProtoMessage() {}
 
 func (x *CreateWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[21]
+	mi := &file_granary_v1_access_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1799,7 @@ func (x *CreateWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*CreateWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateWorkspaceRequest) GetWorkspaceId() string {
@@ -1438,7 +1832,7 @@ type CreateWorkspaceResponse struct {
 
 func (x *CreateWorkspaceResponse) Reset() {
 	*x = CreateWorkspaceResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[22]
+	mi := &file_granary_v1_access_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1844,7 @@ func (x *CreateWorkspaceResponse) String() string {
 func (*CreateWorkspaceResponse) ProtoMessage() {}
 
 func (x *CreateWorkspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[22]
+	mi := &file_granary_v1_access_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1857,7 @@ func (x *CreateWorkspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWorkspaceResponse.ProtoReflect.Descriptor instead.
 func (*CreateWorkspaceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateWorkspaceResponse) GetWorkspace() *Workspace {
@@ -1483,7 +1877,7 @@ type GetWorkspaceRequest struct {
 
 func (x *GetWorkspaceRequest) Reset() {
 	*x = GetWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[23]
+	mi := &file_granary_v1_access_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1889,7 @@ func (x *GetWorkspaceRequest) String() string {
 func (*GetWorkspaceRequest) ProtoMessage() {}
 
 func (x *GetWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[23]
+	mi := &file_granary_v1_access_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1902,7 @@ func (x *GetWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*GetWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetWorkspaceRequest) GetName() string {
@@ -1527,7 +1921,7 @@ type GetWorkspaceResponse struct {
 
 func (x *GetWorkspaceResponse) Reset() {
 	*x = GetWorkspaceResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[24]
+	mi := &file_granary_v1_access_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1933,7 @@ func (x *GetWorkspaceResponse) String() string {
 func (*GetWorkspaceResponse) ProtoMessage() {}
 
 func (x *GetWorkspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[24]
+	mi := &file_granary_v1_access_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1946,7 @@ func (x *GetWorkspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWorkspaceResponse.ProtoReflect.Descriptor instead.
 func (*GetWorkspaceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetWorkspaceResponse) GetWorkspace() *Workspace {
@@ -1574,7 +1968,7 @@ type ListWorkspacesRequest struct {
 
 func (x *ListWorkspacesRequest) Reset() {
 	*x = ListWorkspacesRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[25]
+	mi := &file_granary_v1_access_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1980,7 @@ func (x *ListWorkspacesRequest) String() string {
 func (*ListWorkspacesRequest) ProtoMessage() {}
 
 func (x *ListWorkspacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[25]
+	mi := &file_granary_v1_access_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1993,7 @@ func (x *ListWorkspacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkspacesRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkspacesRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListWorkspacesRequest) GetPageSize() int32 {
@@ -1627,7 +2021,7 @@ type ListWorkspacesResponse struct {
 
 func (x *ListWorkspacesResponse) Reset() {
 	*x = ListWorkspacesResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[26]
+	mi := &file_granary_v1_access_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +2033,7 @@ func (x *ListWorkspacesResponse) String() string {
 func (*ListWorkspacesResponse) ProtoMessage() {}
 
 func (x *ListWorkspacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[26]
+	mi := &file_granary_v1_access_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +2046,7 @@ func (x *ListWorkspacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkspacesResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkspacesResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListWorkspacesResponse) GetWorkspaces() []*Workspace {
@@ -1680,7 +2074,7 @@ type UpdateWorkspaceRequest struct {
 
 func (x *UpdateWorkspaceRequest) Reset() {
 	*x = UpdateWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[27]
+	mi := &file_granary_v1_access_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1692,7 +2086,7 @@ func (x *UpdateWorkspaceRequest) String() string {
 func (*UpdateWorkspaceRequest) ProtoMessage() {}
 
 func (x *UpdateWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[27]
+	mi := &file_granary_v1_access_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1705,7 +2099,7 @@ func (x *UpdateWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UpdateWorkspaceRequest) GetWorkspace() *Workspace {
@@ -1731,7 +2125,7 @@ type UpdateWorkspaceResponse struct {
 
 func (x *UpdateWorkspaceResponse) Reset() {
 	*x = UpdateWorkspaceResponse{}
-	mi := &file_granary_v1_access_proto_msgTypes[28]
+	mi := &file_granary_v1_access_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +2137,7 @@ func (x *UpdateWorkspaceResponse) String() string {
 func (*UpdateWorkspaceResponse) ProtoMessage() {}
 
 func (x *UpdateWorkspaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[28]
+	mi := &file_granary_v1_access_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +2150,7 @@ func (x *UpdateWorkspaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWorkspaceResponse.ProtoReflect.Descriptor instead.
 func (*UpdateWorkspaceResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateWorkspaceResponse) GetWorkspace() *Workspace {
@@ -1778,7 +2172,7 @@ type DeleteWorkspaceRequest struct {
 
 func (x *DeleteWorkspaceRequest) Reset() {
 	*x = DeleteWorkspaceRequest{}
-	mi := &file_granary_v1_access_proto_msgTypes[29]
+	mi := &file_granary_v1_access_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +2184,7 @@ func (x *DeleteWorkspaceRequest) String() string {
 func (*DeleteWorkspaceRequest) ProtoMessage() {}
 
 func (x *DeleteWorkspaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_proto_msgTypes[29]
+	mi := &file_granary_v1_access_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +2197,7 @@ func (x *DeleteWorkspaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWorkspaceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWorkspaceRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_access_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DeleteWorkspaceRequest) GetName() string {
@@ -1825,7 +2219,7 @@ var File_granary_v1_access_proto protoreflect.FileDescriptor
 const file_granary_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/access.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x80\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x80\x02\n" +
 	"\vAccessGrant\x120\n" +
 	"\x04role\x18\x01 \x01(\tB\x1c\xbaH\x19r\x17R\x06viewerR\x06editorR\x05adminR\x04role\x12F\n" +
 	"\tworkspace\x18\x02 \x01(\tB(\xbaH%r#\x18?2\x1f^([a-z]([a-z0-9-]*[a-z0-9])?)?$R\tworkspace\x12R\n" +
@@ -1844,7 +2238,7 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"principals\x182 \x03(\tR\n" +
 	"principals\x12+\n" +
 	"\x11groups_incomplete\x183 \x01(\bR\x10groupsIncomplete\x12.\n" +
-	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\xa7\x03\n" +
+	"\x12answers_configured\x18\x8c\x01 \x01(\bR\x11answersConfigured\"\xde\x03\n" +
 	"\x06ApiKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12/\n" +
@@ -1857,7 +2251,9 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"expireTime\x12@\n" +
 	"\x0elast_used_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\flastUsedTime\x12(\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
-	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\"\xce\x02\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x125\n" +
+	"\n" +
+	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"\xce\x02\n" +
 	"\x13CreateApiKeyRequest\x12+\n" +
 	"\fdisplay_name\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12;\n" +
 	"\x06grants\x18\x02 \x03(\v2\x17.granary.v1.AccessGrantB\n" +
@@ -1886,14 +2282,42 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x13RevokeApiKeyRequest\x125\n" +
 	"\x04name\x18\x01 \x01(\tB!\xbaH\x1er\x1c\x10\x01\x18(2\x16^(apiKeys/)?[a-z0-9]+$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xf6\x02\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\x91\x01\n" +
+	"\tPublicKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12%\n" +
+	"\x0eknowledge_base\x18\x02 \x01(\tR\rknowledgeBase\x12\x16\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\x123\n" +
+	"\x06limits\x18\x04 \x01(\v2\x1b.granary.v1.PublicKeyLimitsR\x06limits\"\xb8\x01\n" +
+	"\x0fPublicKeyLimits\x128\n" +
+	"\x0fallowed_origins\x18\x01 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10 \"\x05r\x03(\xac\x02R\x0eallowedOrigins\x125\n" +
+	"\x10calls_per_minute\x18\x02 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x124\n" +
+	"\x0fanswers_per_day\x18\x03 \x01(\x05B\f\xbaH\t\x1a\a\x18\x80\xc2\xd7/(\x00R\ranswersPerDay\"\xaa\x02\n" +
+	"\x16CreatePublicKeyRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12+\n" +
+	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12 \n" +
+	"\x06filter\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x123\n" +
+	"\x06limits\x18\x04 \x01(\v2\x1b.granary.v1.PublicKeyLimitsR\x06limits\x12'\n" +
+	"\n" +
+	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"F\n" +
+	"\x17CreatePublicKeyResponse\x12+\n" +
+	"\aapi_key\x18\x01 \x01(\v2\x12.granary.v1.ApiKeyR\x06apiKey\"\xf2\x01\n" +
+	"\x16UpdatePublicKeyRequest\x125\n" +
+	"\x04name\x18\x01 \x01(\tB!\xbaH\x1er\x1c\x10\x01\x18(2\x16^(apiKeys/)?[a-z0-9]+$R\x04name\x123\n" +
+	"\x06limits\x18\x02 \x01(\v2\x1b.granary.v1.PublicKeyLimitsR\x06limits\x12C\n" +
+	"\vupdate_mask\x18\x03 \x01(\v2\x1a.google.protobuf.FieldMaskB\x06\xbaH\x03\xc8\x01\x01R\n" +
+	"updateMask\x12'\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"F\n" +
+	"\x17UpdatePublicKeyResponse\x12+\n" +
+	"\aapi_key\x18\x01 \x01(\v2\x12.granary.v1.ApiKeyR\x06apiKey\"\xa6\x03\n" +
 	"\n" +
 	"TokenScope\x12n\n" +
 	"\x0fknowledge_bases\x18\x01 \x03(\tBE\xbaHB\x92\x01?\b\x01\x10 \"9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x0eknowledgeBases\x12\x1c\n" +
 	"\x04user\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\xfa\x01R\x04user\x12*\n" +
 	"\x06groups\x18\x03 \x03(\tB\x12\xbaH\x0f\x92\x01\f\x10\xe8\a\"\ar\x05\x10\x01(\xfa\x01R\x06groups\x12 \n" +
 	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x128\n" +
-	"\x0fallowed_origins\x18\x05 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10 \"\x05r\x03(\xac\x02R\x0eallowedOrigins\x125\n" +
+	"\x0fallowed_origins\x18\x05 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10 \"\x05r\x03(\xac\x02R\x0eallowedOrigins\x12.\n" +
+	"\x12allow_instructions\x18\xc8\x01 \x01(\bR\x11allowInstructions\x125\n" +
 	"\x10calls_per_minute\x18\x06 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x12\x1b\n" +
 	"\bresearch\x18\xc0\x02 \x01(\bR\bresearch\"\x8f\x01\n" +
 	"\x18CreateScopedTokenRequest\x124\n" +
@@ -1965,14 +2389,15 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x16DeleteWorkspaceRequest\x12I\n" +
 	"\x04name\x18\x01 \x01(\tB5\xbaH2r0\x10\x01\x18J2*^(workspaces/)?[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xe4\n" +
-	"\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xb3\f\n" +
 	"\rAccessService\x12P\n" +
 	"\x06WhoAmI\x12\x19.granary.v1.WhoAmIRequest\x1a\x1a.granary.v1.WhoAmIResponse\"\x0f\xda\xd4\x18\b\b\x01\x10\x03\x18\x01P\x01\x90\x02\x01\x12[\n" +
 	"\fCreateApiKey\x12\x1f.granary.v1.CreateApiKeyRequest\x1a .granary.v1.CreateApiKeyResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12W\n" +
 	"\tGetApiKey\x12\x1c.granary.v1.GetApiKeyRequest\x1a\x1d.granary.v1.GetApiKeyResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12]\n" +
 	"\vListApiKeys\x12\x1e.granary.v1.ListApiKeysRequest\x1a\x1f.granary.v1.ListApiKeysResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12V\n" +
-	"\fRevokeApiKey\x12\x1f.granary.v1.RevokeApiKeyRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12m\n" +
+	"\fRevokeApiKey\x12\x1f.granary.v1.RevokeApiKeyRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12d\n" +
+	"\x0fCreatePublicKey\x12\".granary.v1.CreatePublicKeyRequest\x1a#.granary.v1.CreatePublicKeyResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12g\n" +
+	"\x0fUpdatePublicKey\x12\".granary.v1.UpdatePublicKeyRequest\x1a#.granary.v1.UpdatePublicKeyResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12m\n" +
 	"\x11CreateScopedToken\x12$.granary.v1.CreateScopedTokenRequest\x1a%.granary.v1.CreateScopedTokenResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12d\n" +
 	"\x0eSetRoleBinding\x12!.granary.v1.SetRoleBindingRequest\x1a\".granary.v1.SetRoleBindingResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x03\x90\x02\x02\x12`\n" +
 	"\x11RemoveRoleBinding\x12$.granary.v1.RemoveRoleBindingRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x03\x18\x01\x90\x02\x02\x12l\n" +
@@ -1995,7 +2420,7 @@ func file_granary_v1_access_proto_rawDescGZIP() []byte {
 	return file_granary_v1_access_proto_rawDescData
 }
 
-var file_granary_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_granary_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_granary_v1_access_proto_goTypes = []any{
 	(*AccessGrant)(nil),               // 0: granary.v1.AccessGrant
 	(*WhoAmIRequest)(nil),             // 1: granary.v1.WhoAmIRequest
@@ -2008,88 +2433,106 @@ var file_granary_v1_access_proto_goTypes = []any{
 	(*ListApiKeysRequest)(nil),        // 8: granary.v1.ListApiKeysRequest
 	(*ListApiKeysResponse)(nil),       // 9: granary.v1.ListApiKeysResponse
 	(*RevokeApiKeyRequest)(nil),       // 10: granary.v1.RevokeApiKeyRequest
-	(*TokenScope)(nil),                // 11: granary.v1.TokenScope
-	(*CreateScopedTokenRequest)(nil),  // 12: granary.v1.CreateScopedTokenRequest
-	(*CreateScopedTokenResponse)(nil), // 13: granary.v1.CreateScopedTokenResponse
-	(*RoleBinding)(nil),               // 14: granary.v1.RoleBinding
-	(*SetRoleBindingRequest)(nil),     // 15: granary.v1.SetRoleBindingRequest
-	(*SetRoleBindingResponse)(nil),    // 16: granary.v1.SetRoleBindingResponse
-	(*RemoveRoleBindingRequest)(nil),  // 17: granary.v1.RemoveRoleBindingRequest
-	(*ListRoleBindingsRequest)(nil),   // 18: granary.v1.ListRoleBindingsRequest
-	(*ListRoleBindingsResponse)(nil),  // 19: granary.v1.ListRoleBindingsResponse
-	(*Workspace)(nil),                 // 20: granary.v1.Workspace
-	(*CreateWorkspaceRequest)(nil),    // 21: granary.v1.CreateWorkspaceRequest
-	(*CreateWorkspaceResponse)(nil),   // 22: granary.v1.CreateWorkspaceResponse
-	(*GetWorkspaceRequest)(nil),       // 23: granary.v1.GetWorkspaceRequest
-	(*GetWorkspaceResponse)(nil),      // 24: granary.v1.GetWorkspaceResponse
-	(*ListWorkspacesRequest)(nil),     // 25: granary.v1.ListWorkspacesRequest
-	(*ListWorkspacesResponse)(nil),    // 26: granary.v1.ListWorkspacesResponse
-	(*UpdateWorkspaceRequest)(nil),    // 27: granary.v1.UpdateWorkspaceRequest
-	(*UpdateWorkspaceResponse)(nil),   // 28: granary.v1.UpdateWorkspaceResponse
-	(*DeleteWorkspaceRequest)(nil),    // 29: granary.v1.DeleteWorkspaceRequest
-	(*timestamppb.Timestamp)(nil),     // 30: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 31: google.protobuf.Duration
-	(*emptypb.Empty)(nil),             // 32: google.protobuf.Empty
+	(*PublicKey)(nil),                 // 11: granary.v1.PublicKey
+	(*PublicKeyLimits)(nil),           // 12: granary.v1.PublicKeyLimits
+	(*CreatePublicKeyRequest)(nil),    // 13: granary.v1.CreatePublicKeyRequest
+	(*CreatePublicKeyResponse)(nil),   // 14: granary.v1.CreatePublicKeyResponse
+	(*UpdatePublicKeyRequest)(nil),    // 15: granary.v1.UpdatePublicKeyRequest
+	(*UpdatePublicKeyResponse)(nil),   // 16: granary.v1.UpdatePublicKeyResponse
+	(*TokenScope)(nil),                // 17: granary.v1.TokenScope
+	(*CreateScopedTokenRequest)(nil),  // 18: granary.v1.CreateScopedTokenRequest
+	(*CreateScopedTokenResponse)(nil), // 19: granary.v1.CreateScopedTokenResponse
+	(*RoleBinding)(nil),               // 20: granary.v1.RoleBinding
+	(*SetRoleBindingRequest)(nil),     // 21: granary.v1.SetRoleBindingRequest
+	(*SetRoleBindingResponse)(nil),    // 22: granary.v1.SetRoleBindingResponse
+	(*RemoveRoleBindingRequest)(nil),  // 23: granary.v1.RemoveRoleBindingRequest
+	(*ListRoleBindingsRequest)(nil),   // 24: granary.v1.ListRoleBindingsRequest
+	(*ListRoleBindingsResponse)(nil),  // 25: granary.v1.ListRoleBindingsResponse
+	(*Workspace)(nil),                 // 26: granary.v1.Workspace
+	(*CreateWorkspaceRequest)(nil),    // 27: granary.v1.CreateWorkspaceRequest
+	(*CreateWorkspaceResponse)(nil),   // 28: granary.v1.CreateWorkspaceResponse
+	(*GetWorkspaceRequest)(nil),       // 29: granary.v1.GetWorkspaceRequest
+	(*GetWorkspaceResponse)(nil),      // 30: granary.v1.GetWorkspaceResponse
+	(*ListWorkspacesRequest)(nil),     // 31: granary.v1.ListWorkspacesRequest
+	(*ListWorkspacesResponse)(nil),    // 32: granary.v1.ListWorkspacesResponse
+	(*UpdateWorkspaceRequest)(nil),    // 33: granary.v1.UpdateWorkspaceRequest
+	(*UpdateWorkspaceResponse)(nil),   // 34: granary.v1.UpdateWorkspaceResponse
+	(*DeleteWorkspaceRequest)(nil),    // 35: granary.v1.DeleteWorkspaceRequest
+	(*timestamppb.Timestamp)(nil),     // 36: google.protobuf.Timestamp
+	(*fieldmaskpb.FieldMask)(nil),     // 37: google.protobuf.FieldMask
+	(*durationpb.Duration)(nil),       // 38: google.protobuf.Duration
+	(*emptypb.Empty)(nil),             // 39: google.protobuf.Empty
 }
 var file_granary_v1_access_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.WhoAmIResponse.grants:type_name -> granary.v1.AccessGrant
-	30, // 1: granary.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
-	11, // 2: granary.v1.WhoAmIResponse.scope:type_name -> granary.v1.TokenScope
+	36, // 1: granary.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
+	17, // 2: granary.v1.WhoAmIResponse.scope:type_name -> granary.v1.TokenScope
 	0,  // 3: granary.v1.ApiKey.grants:type_name -> granary.v1.AccessGrant
-	30, // 4: granary.v1.ApiKey.create_time:type_name -> google.protobuf.Timestamp
-	30, // 5: granary.v1.ApiKey.expire_time:type_name -> google.protobuf.Timestamp
-	30, // 6: granary.v1.ApiKey.last_used_time:type_name -> google.protobuf.Timestamp
-	0,  // 7: granary.v1.CreateApiKeyRequest.grants:type_name -> granary.v1.AccessGrant
-	30, // 8: granary.v1.CreateApiKeyRequest.expire_time:type_name -> google.protobuf.Timestamp
-	3,  // 9: granary.v1.CreateApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
-	3,  // 10: granary.v1.GetApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
-	3,  // 11: granary.v1.ListApiKeysResponse.api_keys:type_name -> granary.v1.ApiKey
-	11, // 12: granary.v1.CreateScopedTokenRequest.scope:type_name -> granary.v1.TokenScope
-	31, // 13: granary.v1.CreateScopedTokenRequest.ttl:type_name -> google.protobuf.Duration
-	30, // 14: granary.v1.CreateScopedTokenResponse.expire_time:type_name -> google.protobuf.Timestamp
-	0,  // 15: granary.v1.RoleBinding.grant:type_name -> granary.v1.AccessGrant
-	14, // 16: granary.v1.SetRoleBindingRequest.binding:type_name -> granary.v1.RoleBinding
-	14, // 17: granary.v1.SetRoleBindingResponse.binding:type_name -> granary.v1.RoleBinding
-	14, // 18: granary.v1.ListRoleBindingsResponse.bindings:type_name -> granary.v1.RoleBinding
-	30, // 19: granary.v1.Workspace.create_time:type_name -> google.protobuf.Timestamp
-	20, // 20: granary.v1.CreateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
-	20, // 21: granary.v1.GetWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
-	20, // 22: granary.v1.ListWorkspacesResponse.workspaces:type_name -> granary.v1.Workspace
-	20, // 23: granary.v1.UpdateWorkspaceRequest.workspace:type_name -> granary.v1.Workspace
-	20, // 24: granary.v1.UpdateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
-	1,  // 25: granary.v1.AccessService.WhoAmI:input_type -> granary.v1.WhoAmIRequest
-	4,  // 26: granary.v1.AccessService.CreateApiKey:input_type -> granary.v1.CreateApiKeyRequest
-	6,  // 27: granary.v1.AccessService.GetApiKey:input_type -> granary.v1.GetApiKeyRequest
-	8,  // 28: granary.v1.AccessService.ListApiKeys:input_type -> granary.v1.ListApiKeysRequest
-	10, // 29: granary.v1.AccessService.RevokeApiKey:input_type -> granary.v1.RevokeApiKeyRequest
-	12, // 30: granary.v1.AccessService.CreateScopedToken:input_type -> granary.v1.CreateScopedTokenRequest
-	15, // 31: granary.v1.AccessService.SetRoleBinding:input_type -> granary.v1.SetRoleBindingRequest
-	17, // 32: granary.v1.AccessService.RemoveRoleBinding:input_type -> granary.v1.RemoveRoleBindingRequest
-	18, // 33: granary.v1.AccessService.ListRoleBindings:input_type -> granary.v1.ListRoleBindingsRequest
-	21, // 34: granary.v1.AccessService.CreateWorkspace:input_type -> granary.v1.CreateWorkspaceRequest
-	23, // 35: granary.v1.AccessService.GetWorkspace:input_type -> granary.v1.GetWorkspaceRequest
-	25, // 36: granary.v1.AccessService.ListWorkspaces:input_type -> granary.v1.ListWorkspacesRequest
-	27, // 37: granary.v1.AccessService.UpdateWorkspace:input_type -> granary.v1.UpdateWorkspaceRequest
-	29, // 38: granary.v1.AccessService.DeleteWorkspace:input_type -> granary.v1.DeleteWorkspaceRequest
-	2,  // 39: granary.v1.AccessService.WhoAmI:output_type -> granary.v1.WhoAmIResponse
-	5,  // 40: granary.v1.AccessService.CreateApiKey:output_type -> granary.v1.CreateApiKeyResponse
-	7,  // 41: granary.v1.AccessService.GetApiKey:output_type -> granary.v1.GetApiKeyResponse
-	9,  // 42: granary.v1.AccessService.ListApiKeys:output_type -> granary.v1.ListApiKeysResponse
-	32, // 43: granary.v1.AccessService.RevokeApiKey:output_type -> google.protobuf.Empty
-	13, // 44: granary.v1.AccessService.CreateScopedToken:output_type -> granary.v1.CreateScopedTokenResponse
-	16, // 45: granary.v1.AccessService.SetRoleBinding:output_type -> granary.v1.SetRoleBindingResponse
-	32, // 46: granary.v1.AccessService.RemoveRoleBinding:output_type -> google.protobuf.Empty
-	19, // 47: granary.v1.AccessService.ListRoleBindings:output_type -> granary.v1.ListRoleBindingsResponse
-	22, // 48: granary.v1.AccessService.CreateWorkspace:output_type -> granary.v1.CreateWorkspaceResponse
-	24, // 49: granary.v1.AccessService.GetWorkspace:output_type -> granary.v1.GetWorkspaceResponse
-	26, // 50: granary.v1.AccessService.ListWorkspaces:output_type -> granary.v1.ListWorkspacesResponse
-	28, // 51: granary.v1.AccessService.UpdateWorkspace:output_type -> granary.v1.UpdateWorkspaceResponse
-	32, // 52: granary.v1.AccessService.DeleteWorkspace:output_type -> google.protobuf.Empty
-	39, // [39:53] is the sub-list for method output_type
-	25, // [25:39] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	36, // 4: granary.v1.ApiKey.create_time:type_name -> google.protobuf.Timestamp
+	36, // 5: granary.v1.ApiKey.expire_time:type_name -> google.protobuf.Timestamp
+	36, // 6: granary.v1.ApiKey.last_used_time:type_name -> google.protobuf.Timestamp
+	11, // 7: granary.v1.ApiKey.public_key:type_name -> granary.v1.PublicKey
+	0,  // 8: granary.v1.CreateApiKeyRequest.grants:type_name -> granary.v1.AccessGrant
+	36, // 9: granary.v1.CreateApiKeyRequest.expire_time:type_name -> google.protobuf.Timestamp
+	3,  // 10: granary.v1.CreateApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
+	3,  // 11: granary.v1.GetApiKeyResponse.api_key:type_name -> granary.v1.ApiKey
+	3,  // 12: granary.v1.ListApiKeysResponse.api_keys:type_name -> granary.v1.ApiKey
+	12, // 13: granary.v1.PublicKey.limits:type_name -> granary.v1.PublicKeyLimits
+	12, // 14: granary.v1.CreatePublicKeyRequest.limits:type_name -> granary.v1.PublicKeyLimits
+	3,  // 15: granary.v1.CreatePublicKeyResponse.api_key:type_name -> granary.v1.ApiKey
+	12, // 16: granary.v1.UpdatePublicKeyRequest.limits:type_name -> granary.v1.PublicKeyLimits
+	37, // 17: granary.v1.UpdatePublicKeyRequest.update_mask:type_name -> google.protobuf.FieldMask
+	3,  // 18: granary.v1.UpdatePublicKeyResponse.api_key:type_name -> granary.v1.ApiKey
+	17, // 19: granary.v1.CreateScopedTokenRequest.scope:type_name -> granary.v1.TokenScope
+	38, // 20: granary.v1.CreateScopedTokenRequest.ttl:type_name -> google.protobuf.Duration
+	36, // 21: granary.v1.CreateScopedTokenResponse.expire_time:type_name -> google.protobuf.Timestamp
+	0,  // 22: granary.v1.RoleBinding.grant:type_name -> granary.v1.AccessGrant
+	20, // 23: granary.v1.SetRoleBindingRequest.binding:type_name -> granary.v1.RoleBinding
+	20, // 24: granary.v1.SetRoleBindingResponse.binding:type_name -> granary.v1.RoleBinding
+	20, // 25: granary.v1.ListRoleBindingsResponse.bindings:type_name -> granary.v1.RoleBinding
+	36, // 26: granary.v1.Workspace.create_time:type_name -> google.protobuf.Timestamp
+	26, // 27: granary.v1.CreateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
+	26, // 28: granary.v1.GetWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
+	26, // 29: granary.v1.ListWorkspacesResponse.workspaces:type_name -> granary.v1.Workspace
+	26, // 30: granary.v1.UpdateWorkspaceRequest.workspace:type_name -> granary.v1.Workspace
+	26, // 31: granary.v1.UpdateWorkspaceResponse.workspace:type_name -> granary.v1.Workspace
+	1,  // 32: granary.v1.AccessService.WhoAmI:input_type -> granary.v1.WhoAmIRequest
+	4,  // 33: granary.v1.AccessService.CreateApiKey:input_type -> granary.v1.CreateApiKeyRequest
+	6,  // 34: granary.v1.AccessService.GetApiKey:input_type -> granary.v1.GetApiKeyRequest
+	8,  // 35: granary.v1.AccessService.ListApiKeys:input_type -> granary.v1.ListApiKeysRequest
+	10, // 36: granary.v1.AccessService.RevokeApiKey:input_type -> granary.v1.RevokeApiKeyRequest
+	13, // 37: granary.v1.AccessService.CreatePublicKey:input_type -> granary.v1.CreatePublicKeyRequest
+	15, // 38: granary.v1.AccessService.UpdatePublicKey:input_type -> granary.v1.UpdatePublicKeyRequest
+	18, // 39: granary.v1.AccessService.CreateScopedToken:input_type -> granary.v1.CreateScopedTokenRequest
+	21, // 40: granary.v1.AccessService.SetRoleBinding:input_type -> granary.v1.SetRoleBindingRequest
+	23, // 41: granary.v1.AccessService.RemoveRoleBinding:input_type -> granary.v1.RemoveRoleBindingRequest
+	24, // 42: granary.v1.AccessService.ListRoleBindings:input_type -> granary.v1.ListRoleBindingsRequest
+	27, // 43: granary.v1.AccessService.CreateWorkspace:input_type -> granary.v1.CreateWorkspaceRequest
+	29, // 44: granary.v1.AccessService.GetWorkspace:input_type -> granary.v1.GetWorkspaceRequest
+	31, // 45: granary.v1.AccessService.ListWorkspaces:input_type -> granary.v1.ListWorkspacesRequest
+	33, // 46: granary.v1.AccessService.UpdateWorkspace:input_type -> granary.v1.UpdateWorkspaceRequest
+	35, // 47: granary.v1.AccessService.DeleteWorkspace:input_type -> granary.v1.DeleteWorkspaceRequest
+	2,  // 48: granary.v1.AccessService.WhoAmI:output_type -> granary.v1.WhoAmIResponse
+	5,  // 49: granary.v1.AccessService.CreateApiKey:output_type -> granary.v1.CreateApiKeyResponse
+	7,  // 50: granary.v1.AccessService.GetApiKey:output_type -> granary.v1.GetApiKeyResponse
+	9,  // 51: granary.v1.AccessService.ListApiKeys:output_type -> granary.v1.ListApiKeysResponse
+	39, // 52: granary.v1.AccessService.RevokeApiKey:output_type -> google.protobuf.Empty
+	14, // 53: granary.v1.AccessService.CreatePublicKey:output_type -> granary.v1.CreatePublicKeyResponse
+	16, // 54: granary.v1.AccessService.UpdatePublicKey:output_type -> granary.v1.UpdatePublicKeyResponse
+	19, // 55: granary.v1.AccessService.CreateScopedToken:output_type -> granary.v1.CreateScopedTokenResponse
+	22, // 56: granary.v1.AccessService.SetRoleBinding:output_type -> granary.v1.SetRoleBindingResponse
+	39, // 57: granary.v1.AccessService.RemoveRoleBinding:output_type -> google.protobuf.Empty
+	25, // 58: granary.v1.AccessService.ListRoleBindings:output_type -> granary.v1.ListRoleBindingsResponse
+	28, // 59: granary.v1.AccessService.CreateWorkspace:output_type -> granary.v1.CreateWorkspaceResponse
+	30, // 60: granary.v1.AccessService.GetWorkspace:output_type -> granary.v1.GetWorkspaceResponse
+	32, // 61: granary.v1.AccessService.ListWorkspaces:output_type -> granary.v1.ListWorkspacesResponse
+	34, // 62: granary.v1.AccessService.UpdateWorkspace:output_type -> granary.v1.UpdateWorkspaceResponse
+	39, // 63: granary.v1.AccessService.DeleteWorkspace:output_type -> google.protobuf.Empty
+	48, // [48:64] is the sub-list for method output_type
+	32, // [32:48] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_access_proto_init() }
@@ -2104,7 +2547,7 @@ func file_granary_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_access_proto_rawDesc), len(file_granary_v1_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,21 +34,25 @@ const (
 	AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND AnswerOutcome = 2
 	// The LLM generated text but cited no hit.
 	AnswerOutcome_ANSWER_OUTCOME_UNCITED AnswerOutcome = 3
+	// The message only said thanks. Nothing was searched, and the LLM was not called.
+	AnswerOutcome_ANSWER_OUTCOME_COURTESY AnswerOutcome = 200
 )
 
 // Enum value maps for AnswerOutcome.
 var (
 	AnswerOutcome_name = map[int32]string{
-		0: "ANSWER_OUTCOME_UNSPECIFIED",
-		1: "ANSWER_OUTCOME_ANSWERED",
-		2: "ANSWER_OUTCOME_NOT_FOUND",
-		3: "ANSWER_OUTCOME_UNCITED",
+		0:   "ANSWER_OUTCOME_UNSPECIFIED",
+		1:   "ANSWER_OUTCOME_ANSWERED",
+		2:   "ANSWER_OUTCOME_NOT_FOUND",
+		3:   "ANSWER_OUTCOME_UNCITED",
+		200: "ANSWER_OUTCOME_COURTESY",
 	}
 	AnswerOutcome_value = map[string]int32{
 		"ANSWER_OUTCOME_UNSPECIFIED": 0,
 		"ANSWER_OUTCOME_ANSWERED":    1,
 		"ANSWER_OUTCOME_NOT_FOUND":   2,
 		"ANSWER_OUTCOME_UNCITED":     3,
+		"ANSWER_OUTCOME_COURTESY":    200,
 	}
 )
 
@@ -97,6 +101,12 @@ type AskRequest struct {
 	History []*Turn `protobuf:"bytes,6,rep,name=history,proto3" json:"history,omitempty"`
 	// Instructions for the style of the answer, such as its length or tone.
 	Style string `protobuf:"bytes,7,opt,name=style,proto3" json:"style,omitempty"`
+	// Replaces the setting assistant.instructions for this answer. A scoped token needs
+	// allow_instructions. A public key cannot set it, and its style is ignored.
+	Instructions string `protobuf:"bytes,201,opt,name=instructions,proto3" json:"instructions,omitempty"`
+	// At the limit of concurrent answers, waits up to 5 minutes instead of 30 seconds, and sends
+	// messages with only queue_position meanwhile.
+	Wait bool `protobuf:"varint,200,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
 	// default.
 	MaxTokens int32 `protobuf:"varint,8,opt,name=max_tokens,json=maxTokens,proto3" json:"max_tokens,omitempty"`
@@ -209,6 +219,20 @@ func (x *AskRequest) GetStyle() string {
 		return x.Style
 	}
 	return ""
+}
+
+func (x *AskRequest) GetInstructions() string {
+	if x != nil {
+		return x.Instructions
+	}
+	return ""
+}
+
+func (x *AskRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
 }
 
 func (x *AskRequest) GetMaxTokens() int32 {
@@ -352,6 +376,8 @@ type AskResponse struct {
 	Item isAskResponse_Item `protobuf_oneof:"item"`
 	// With found only: the queries that were searched for.
 	Queries []string `protobuf:"bytes,130,rep,name=queries,proto3" json:"queries,omitempty"`
+	// Before found, if the request sets wait: the position in the queue, starting at 1.
+	QueuePosition int32 `protobuf:"varint,200,opt,name=queue_position,json=queuePosition,proto3" json:"queue_position,omitempty"`
 	// With found only, if the request sets store: the id to send as previous_answer_id.
 	AnswerId      string `protobuf:"bytes,131,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -436,6 +462,13 @@ func (x *AskResponse) GetQueries() []string {
 		return x.Queries
 	}
 	return nil
+}
+
+func (x *AskResponse) GetQueuePosition() int32 {
+	if x != nil {
+		return x.QueuePosition
+	}
+	return 0
 }
 
 func (x *AskResponse) GetAnswerId() string {
@@ -1072,7 +1105,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xf0\x06\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xb4\a\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1083,7 +1116,9 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x06filter\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12*\n" +
 	"\fmin_revision\x18\x05 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\vminRevision\x125\n" +
 	"\ahistory\x18\x06 \x03(\v2\x10.granary.v1.TurnB\t\xbaH\x06\x92\x01\x03\x10\xc8\x01R\ahistory\x12\x1e\n" +
-	"\x05style\x18\a \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05style\x12&\n" +
+	"\x05style\x18\a \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05style\x12-\n" +
+	"\finstructions\x18\xc9\x01 \x01(\tB\b\xbaH\x05r\x03(\x80 R\finstructions\x12\x13\n" +
+	"\x04wait\x18\xc8\x01 \x01(\bR\x04wait\x12&\n" +
 	"\n" +
 	"max_tokens\x18\b \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\tmaxTokens\x12%\n" +
 	"\x0eallow_doubtful\x18\t \x01(\bR\rallowDoubtful\x12-\n" +
@@ -1101,13 +1136,14 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\t_research\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\x9b\x02\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xc3\x02\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
 	"\x03end\x18\x03 \x01(\v2\x15.granary.v1.AnswerEndH\x00R\x03end\x12/\n" +
 	"\x04step\x18\xc0\x02 \x01(\v2\x18.granary.v1.ResearchStepH\x00R\x04step\x12\x19\n" +
-	"\aqueries\x18\x82\x01 \x03(\tR\aqueries\x12\x1c\n" +
+	"\aqueries\x18\x82\x01 \x03(\tR\aqueries\x12&\n" +
+	"\x0equeue_position\x18\xc8\x01 \x01(\x05R\rqueuePosition\x12\x1c\n" +
 	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerIdB\x06\n" +
 	"\x04item\"\xa5\x01\n" +
 	"\x0fAnswerStatement\x12\x12\n" +
@@ -1156,12 +1192,13 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x13DeleteAnswerRequest\x12&\n" +
 	"\tanswer_id\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\banswerId\x12,\n" +
 	"\aas_user\x18\x02 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\x16\n" +
-	"\x14DeleteAnswerResponse*\x86\x01\n" +
+	"\x14DeleteAnswerResponse*\xa4\x01\n" +
 	"\rAnswerOutcome\x12\x1e\n" +
 	"\x1aANSWER_OUTCOME_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ANSWER_OUTCOME_ANSWERED\x10\x01\x12\x1c\n" +
 	"\x18ANSWER_OUTCOME_NOT_FOUND\x10\x02\x12\x1a\n" +
-	"\x16ANSWER_OUTCOME_UNCITED\x10\x032\x8d\x02\n" +
+	"\x16ANSWER_OUTCOME_UNCITED\x10\x03\x12\x1c\n" +
+	"\x17ANSWER_OUTCOME_COURTESY\x10\xc8\x012\x8d\x02\n" +
 	"\n" +
 	"AskService\x12D\n" +
 	"\x03Ask\x12\x16.granary.v1.AskRequest\x1a\x17.granary.v1.AskResponse\"\n" +

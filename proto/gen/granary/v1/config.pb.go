@@ -195,6 +195,8 @@ type Config struct {
 	Chunking *ChunkingConfig `protobuf:"bytes,1,opt,name=chunking,proto3" json:"chunking,omitempty"`
 	// How chunks are embedded.
 	Embedding *EmbeddingConfig `protobuf:"bytes,2,opt,name=embedding,proto3" json:"embedding,omitempty"`
+	// How the chat assistant behaves.
+	Assistant *AssistantConfig `protobuf:"bytes,200,opt,name=assistant,proto3" json:"assistant,omitempty"`
 	// How searches retrieve and rank chunks.
 	Retrieval     *RetrievalConfig `protobuf:"bytes,3,opt,name=retrieval,proto3" json:"retrieval,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -241,6 +243,13 @@ func (x *Config) GetChunking() *ChunkingConfig {
 func (x *Config) GetEmbedding() *EmbeddingConfig {
 	if x != nil {
 		return x.Embedding
+	}
+	return nil
+}
+
+func (x *Config) GetAssistant() *AssistantConfig {
+	if x != nil {
+		return x.Assistant
 	}
 	return nil
 }
@@ -336,6 +345,70 @@ func (x *ChunkingConfig) GetOverlapTokens() int32 {
 	return 0
 }
 
+// Settings of the chat assistant. They are not part of SearchResponse.applied.
+type AssistantConfig struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Instructions that the LLM gets with every question (a system prompt), such as its role and tone.
+	Instructions *string `protobuf:"bytes,1,opt,name=instructions,proto3,oneof" json:"instructions,omitempty"`
+	// The text that an empty chat shows.
+	Greeting *string `protobuf:"bytes,2,opt,name=greeting,proto3,oneof" json:"greeting,omitempty"`
+	// The questions that an empty chat offers, one per line.
+	StarterQuestions *string `protobuf:"bytes,3,opt,name=starter_questions,json=starterQuestions,proto3,oneof" json:"starter_questions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *AssistantConfig) Reset() {
+	*x = AssistantConfig{}
+	mi := &file_granary_v1_config_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssistantConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssistantConfig) ProtoMessage() {}
+
+func (x *AssistantConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_config_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssistantConfig.ProtoReflect.Descriptor instead.
+func (*AssistantConfig) Descriptor() ([]byte, []int) {
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AssistantConfig) GetInstructions() string {
+	if x != nil && x.Instructions != nil {
+		return *x.Instructions
+	}
+	return ""
+}
+
+func (x *AssistantConfig) GetGreeting() string {
+	if x != nil && x.Greeting != nil {
+		return *x.Greeting
+	}
+	return ""
+}
+
+func (x *AssistantConfig) GetStarterQuestions() string {
+	if x != nil && x.StarterQuestions != nil {
+		return *x.StarterQuestions
+	}
+	return ""
+}
+
 // Embedding settings.
 type EmbeddingConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -349,7 +422,7 @@ type EmbeddingConfig struct {
 
 func (x *EmbeddingConfig) Reset() {
 	*x = EmbeddingConfig{}
-	mi := &file_granary_v1_config_proto_msgTypes[2]
+	mi := &file_granary_v1_config_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +434,7 @@ func (x *EmbeddingConfig) String() string {
 func (*EmbeddingConfig) ProtoMessage() {}
 
 func (x *EmbeddingConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_config_proto_msgTypes[2]
+	mi := &file_granary_v1_config_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +447,7 @@ func (x *EmbeddingConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EmbeddingConfig.ProtoReflect.Descriptor instead.
 func (*EmbeddingConfig) Descriptor() ([]byte, []int) {
-	return file_granary_v1_config_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EmbeddingConfig) GetModel() string {
@@ -432,7 +505,7 @@ type RetrievalConfig struct {
 
 func (x *RetrievalConfig) Reset() {
 	*x = RetrievalConfig{}
-	mi := &file_granary_v1_config_proto_msgTypes[3]
+	mi := &file_granary_v1_config_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -444,7 +517,7 @@ func (x *RetrievalConfig) String() string {
 func (*RetrievalConfig) ProtoMessage() {}
 
 func (x *RetrievalConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_config_proto_msgTypes[3]
+	mi := &file_granary_v1_config_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -457,7 +530,7 @@ func (x *RetrievalConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetrievalConfig.ProtoReflect.Descriptor instead.
 func (*RetrievalConfig) Descriptor() ([]byte, []int) {
-	return file_granary_v1_config_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RetrievalConfig) GetMode() SearchMode {
@@ -588,7 +661,7 @@ type EffectiveConfig struct {
 
 func (x *EffectiveConfig) Reset() {
 	*x = EffectiveConfig{}
-	mi := &file_granary_v1_config_proto_msgTypes[4]
+	mi := &file_granary_v1_config_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -600,7 +673,7 @@ func (x *EffectiveConfig) String() string {
 func (*EffectiveConfig) ProtoMessage() {}
 
 func (x *EffectiveConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_config_proto_msgTypes[4]
+	mi := &file_granary_v1_config_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -613,7 +686,7 @@ func (x *EffectiveConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EffectiveConfig.ProtoReflect.Descriptor instead.
 func (*EffectiveConfig) Descriptor() ([]byte, []int) {
-	return file_granary_v1_config_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EffectiveConfig) GetConfig() *Config {
@@ -649,10 +722,11 @@ var File_granary_v1_config_proto protoreflect.FileDescriptor
 const file_granary_v1_config_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/config.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\xb6\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\xf2\x01\n" +
 	"\x06Config\x126\n" +
 	"\bchunking\x18\x01 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x129\n" +
-	"\tembedding\x18\x02 \x01(\v2\x1b.granary.v1.EmbeddingConfigR\tembedding\x129\n" +
+	"\tembedding\x18\x02 \x01(\v2\x1b.granary.v1.EmbeddingConfigR\tembedding\x12:\n" +
+	"\tassistant\x18\xc8\x01 \x01(\v2\x1b.granary.v1.AssistantConfigR\tassistant\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\"\xee\x02\n" +
 	"\x0eChunkingConfig\x122\n" +
 	"\ftarget_words\x18\x01 \x01(\x05B\n" +
@@ -670,7 +744,14 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"_max_wordsB\x14\n" +
 	"\x12_overlap_sentencesB\r\n" +
 	"\v_max_tokensB\x11\n" +
-	"\x0f_overlap_tokens\"b\n" +
+	"\x0f_overlap_tokens\"\xdf\x01\n" +
+	"\x0fAssistantConfig\x121\n" +
+	"\finstructions\x18\x01 \x01(\tB\b\xbaH\x05r\x03(\x80 H\x00R\finstructions\x88\x01\x01\x12)\n" +
+	"\bgreeting\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\bH\x01R\bgreeting\x88\x01\x01\x12:\n" +
+	"\x11starter_questions\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x02R\x10starterQuestions\x88\x01\x01B\x0f\n" +
+	"\r_instructionsB\v\n" +
+	"\t_greetingB\x14\n" +
+	"\x12_starter_questions\"b\n" +
 	"\x0fEmbeddingConfig\x12E\n" +
 	"\x05model\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18\x80\x012\x1e^[A-Za-z0-9][A-Za-z0-9._:/-]*$H\x00R\x05model\x88\x01\x01B\b\n" +
 	"\x06_model\"\xc3\b\n" +
@@ -755,32 +836,34 @@ func file_granary_v1_config_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_config_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_granary_v1_config_proto_goTypes = []any{
 	(SearchMode)(0),         // 0: granary.v1.SearchMode
 	(Fusion)(0),             // 1: granary.v1.Fusion
 	(ConfigLayer)(0),        // 2: granary.v1.ConfigLayer
 	(*Config)(nil),          // 3: granary.v1.Config
 	(*ChunkingConfig)(nil),  // 4: granary.v1.ChunkingConfig
-	(*EmbeddingConfig)(nil), // 5: granary.v1.EmbeddingConfig
-	(*RetrievalConfig)(nil), // 6: granary.v1.RetrievalConfig
-	(*EffectiveConfig)(nil), // 7: granary.v1.EffectiveConfig
-	nil,                     // 8: granary.v1.EffectiveConfig.SourcesEntry
+	(*AssistantConfig)(nil), // 5: granary.v1.AssistantConfig
+	(*EmbeddingConfig)(nil), // 6: granary.v1.EmbeddingConfig
+	(*RetrievalConfig)(nil), // 7: granary.v1.RetrievalConfig
+	(*EffectiveConfig)(nil), // 8: granary.v1.EffectiveConfig
+	nil,                     // 9: granary.v1.EffectiveConfig.SourcesEntry
 }
 var file_granary_v1_config_proto_depIdxs = []int32{
 	4, // 0: granary.v1.Config.chunking:type_name -> granary.v1.ChunkingConfig
-	5, // 1: granary.v1.Config.embedding:type_name -> granary.v1.EmbeddingConfig
-	6, // 2: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
-	0, // 3: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
-	1, // 4: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
-	3, // 5: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
-	8, // 6: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
-	2, // 7: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	6, // 1: granary.v1.Config.embedding:type_name -> granary.v1.EmbeddingConfig
+	5, // 2: granary.v1.Config.assistant:type_name -> granary.v1.AssistantConfig
+	7, // 3: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
+	0, // 4: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
+	1, // 5: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
+	3, // 6: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
+	9, // 7: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
+	2, // 8: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_config_proto_init() }
@@ -791,13 +874,14 @@ func file_granary_v1_config_proto_init() {
 	file_granary_v1_config_proto_msgTypes[1].OneofWrappers = []any{}
 	file_granary_v1_config_proto_msgTypes[2].OneofWrappers = []any{}
 	file_granary_v1_config_proto_msgTypes[3].OneofWrappers = []any{}
+	file_granary_v1_config_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_config_proto_rawDesc), len(file_granary_v1_config_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

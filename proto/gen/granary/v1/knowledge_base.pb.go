@@ -1156,6 +1156,121 @@ func (x *ListKnowledgeBasesResponse) GetNextPageToken() string {
 	return ""
 }
 
+type GetAssistantRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAssistantRequest) Reset() {
+	*x = GetAssistantRequest{}
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAssistantRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAssistantRequest) ProtoMessage() {}
+
+func (x *GetAssistantRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAssistantRequest.ProtoReflect.Descriptor instead.
+func (*GetAssistantRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *GetAssistantRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+type GetAssistantResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The display name of the knowledge base.
+	DisplayName      string   `protobuf:"bytes,1,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Greeting         string   `protobuf:"bytes,2,opt,name=greeting,proto3" json:"greeting,omitempty"`
+	StarterQuestions []string `protobuf:"bytes,3,rep,name=starter_questions,json=starterQuestions,proto3" json:"starter_questions,omitempty"`
+	// The setting retrieval.research: whether research mode is the default.
+	Research      bool `protobuf:"varint,4,opt,name=research,proto3" json:"research,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAssistantResponse) Reset() {
+	*x = GetAssistantResponse{}
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAssistantResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAssistantResponse) ProtoMessage() {}
+
+func (x *GetAssistantResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAssistantResponse.ProtoReflect.Descriptor instead.
+func (*GetAssistantResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetAssistantResponse) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *GetAssistantResponse) GetGreeting() string {
+	if x != nil {
+		return x.Greeting
+	}
+	return ""
+}
+
+func (x *GetAssistantResponse) GetStarterQuestions() []string {
+	if x != nil {
+		return x.StarterQuestions
+	}
+	return nil
+}
+
+func (x *GetAssistantResponse) GetResearch() bool {
+	if x != nil {
+		return x.Research
+	}
+	return false
+}
+
 type UpdateKnowledgeBaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The knowledge base to update, identified by name. If its etag is set, it must match the current
@@ -1175,7 +1290,7 @@ type UpdateKnowledgeBaseRequest struct {
 
 func (x *UpdateKnowledgeBaseRequest) Reset() {
 	*x = UpdateKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1302,7 @@ func (x *UpdateKnowledgeBaseRequest) String() string {
 func (*UpdateKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *UpdateKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[10]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1315,7 @@ func (x *UpdateKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*UpdateKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UpdateKnowledgeBaseRequest) GetKnowledgeBase() *KnowledgeBase {
@@ -1240,7 +1355,7 @@ type UpdateKnowledgeBaseResponse struct {
 
 func (x *UpdateKnowledgeBaseResponse) Reset() {
 	*x = UpdateKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1367,7 @@ func (x *UpdateKnowledgeBaseResponse) String() string {
 func (*UpdateKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *UpdateKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[11]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1380,7 @@ func (x *UpdateKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*UpdateKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1288,7 +1403,7 @@ type DeleteKnowledgeBaseRequest struct {
 
 func (x *DeleteKnowledgeBaseRequest) Reset() {
 	*x = DeleteKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1415,7 @@ func (x *DeleteKnowledgeBaseRequest) String() string {
 func (*DeleteKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *DeleteKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[12]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1428,7 @@ func (x *DeleteKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteKnowledgeBaseRequest) GetName() string {
@@ -1358,7 +1473,7 @@ type RebuildKnowledgeBaseRequest struct {
 
 func (x *RebuildKnowledgeBaseRequest) Reset() {
 	*x = RebuildKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1485,7 @@ func (x *RebuildKnowledgeBaseRequest) String() string {
 func (*RebuildKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *RebuildKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[13]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1498,7 @@ func (x *RebuildKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*RebuildKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RebuildKnowledgeBaseRequest) GetName() string {
@@ -1437,7 +1552,7 @@ type RebuildKnowledgeBaseResponse struct {
 
 func (x *RebuildKnowledgeBaseResponse) Reset() {
 	*x = RebuildKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1564,7 @@ func (x *RebuildKnowledgeBaseResponse) String() string {
 func (*RebuildKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *RebuildKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[14]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1577,7 @@ func (x *RebuildKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*RebuildKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RebuildKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1484,7 +1599,7 @@ type ControlRebuildRequest struct {
 
 func (x *ControlRebuildRequest) Reset() {
 	*x = ControlRebuildRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1611,7 @@ func (x *ControlRebuildRequest) String() string {
 func (*ControlRebuildRequest) ProtoMessage() {}
 
 func (x *ControlRebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[15]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1624,7 @@ func (x *ControlRebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlRebuildRequest.ProtoReflect.Descriptor instead.
 func (*ControlRebuildRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ControlRebuildRequest) GetName() string {
@@ -1542,7 +1657,7 @@ type ControlRebuildResponse struct {
 
 func (x *ControlRebuildResponse) Reset() {
 	*x = ControlRebuildResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1669,7 @@ func (x *ControlRebuildResponse) String() string {
 func (*ControlRebuildResponse) ProtoMessage() {}
 
 func (x *ControlRebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[16]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1682,7 @@ func (x *ControlRebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlRebuildResponse.ProtoReflect.Descriptor instead.
 func (*ControlRebuildResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ControlRebuildResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1588,7 +1703,7 @@ type PromoteRebuildRequest struct {
 
 func (x *PromoteRebuildRequest) Reset() {
 	*x = PromoteRebuildRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1715,7 @@ func (x *PromoteRebuildRequest) String() string {
 func (*PromoteRebuildRequest) ProtoMessage() {}
 
 func (x *PromoteRebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[17]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1728,7 @@ func (x *PromoteRebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRebuildRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRebuildRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PromoteRebuildRequest) GetName() string {
@@ -1639,7 +1754,7 @@ type PromoteRebuildResponse struct {
 
 func (x *PromoteRebuildResponse) Reset() {
 	*x = PromoteRebuildResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1766,7 @@ func (x *PromoteRebuildResponse) String() string {
 func (*PromoteRebuildResponse) ProtoMessage() {}
 
 func (x *PromoteRebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[18]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1779,7 @@ func (x *PromoteRebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRebuildResponse.ProtoReflect.Descriptor instead.
 func (*PromoteRebuildResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PromoteRebuildResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1685,7 +1800,7 @@ type RollBackKnowledgeBaseRequest struct {
 
 func (x *RollBackKnowledgeBaseRequest) Reset() {
 	*x = RollBackKnowledgeBaseRequest{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1812,7 @@ func (x *RollBackKnowledgeBaseRequest) String() string {
 func (*RollBackKnowledgeBaseRequest) ProtoMessage() {}
 
 func (x *RollBackKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[19]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1825,7 @@ func (x *RollBackKnowledgeBaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackKnowledgeBaseRequest.ProtoReflect.Descriptor instead.
 func (*RollBackKnowledgeBaseRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RollBackKnowledgeBaseRequest) GetName() string {
@@ -1736,7 +1851,7 @@ type RollBackKnowledgeBaseResponse struct {
 
 func (x *RollBackKnowledgeBaseResponse) Reset() {
 	*x = RollBackKnowledgeBaseResponse{}
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1863,7 @@ func (x *RollBackKnowledgeBaseResponse) String() string {
 func (*RollBackKnowledgeBaseResponse) ProtoMessage() {}
 
 func (x *RollBackKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_knowledge_base_proto_msgTypes[20]
+	mi := &file_granary_v1_knowledge_base_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1876,7 @@ func (x *RollBackKnowledgeBaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackKnowledgeBaseResponse.ProtoReflect.Descriptor instead.
 func (*RollBackKnowledgeBaseResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_knowledge_base_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RollBackKnowledgeBaseResponse) GetKnowledgeBase() *KnowledgeBase {
@@ -1880,7 +1995,14 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	" \x01(\bR\x04full\"\x88\x01\n" +
 	"\x1aListKnowledgeBasesResponse\x12B\n" +
 	"\x0fknowledge_bases\x18\x01 \x03(\v2\x19.granary.v1.KnowledgeBaseR\x0eknowledgeBases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf9\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"z\n" +
+	"\x13GetAssistantRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\x9e\x01\n" +
+	"\x14GetAssistantResponse\x12!\n" +
+	"\fdisplay_name\x18\x01 \x01(\tR\vdisplayName\x12\x1a\n" +
+	"\bgreeting\x18\x02 \x01(\tR\bgreeting\x12+\n" +
+	"\x11starter_questions\x18\x03 \x03(\tR\x10starterQuestions\x12\x1a\n" +
+	"\bresearch\x18\x04 \x01(\bR\bresearch\"\xf9\x01\n" +
 	"\x1aUpdateKnowledgeBaseRequest\x12H\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\v2\x19.granary.v1.KnowledgeBaseB\x06\xbaH\x03\xc8\x01\x01R\rknowledgeBase\x12C\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x06\xbaH\x03\xc8\x01\x01R\n" +
@@ -1940,11 +2062,11 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\x1aREBUILD_ACTION_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REBUILD_ACTION_PAUSE\x10\x01\x12\x19\n" +
 	"\x15REBUILD_ACTION_RESUME\x10\x02\x12\x19\n" +
-	"\x15REBUILD_ACTION_CANCEL\x10\x032\xce\n" +
-	"\n" +
+	"\x15REBUILD_ACTION_CANCEL\x10\x032\xb0\v\n" +
 	"\x14KnowledgeBaseService\x12s\n" +
 	"\x13CreateKnowledgeBase\x12&.granary.v1.CreateKnowledgeBaseRequest\x1a'.granary.v1.CreateKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x03\x90\x02\x02\x12j\n" +
-	"\x10GetKnowledgeBase\x12#.granary.v1.GetKnowledgeBaseRequest\x1a$.granary.v1.GetKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12p\n" +
+	"\x10GetKnowledgeBase\x12#.granary.v1.GetKnowledgeBaseRequest\x1a$.granary.v1.GetKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12`\n" +
+	"\fGetAssistant\x12\x1f.granary.v1.GetAssistantRequest\x1a .granary.v1.GetAssistantResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12p\n" +
 	"\x12CheckKnowledgeBase\x12%.granary.v1.CheckKnowledgeBaseRequest\x1a&.granary.v1.CheckKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12p\n" +
 	"\x12ListKnowledgeBases\x12%.granary.v1.ListKnowledgeBasesRequest\x1a&.granary.v1.ListKnowledgeBasesResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12s\n" +
 	"\x13UpdateKnowledgeBase\x12&.granary.v1.UpdateKnowledgeBaseRequest\x1a'.granary.v1.UpdateKnowledgeBaseResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12b\n" +
@@ -1969,7 +2091,7 @@ func file_granary_v1_knowledge_base_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_knowledge_base_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_granary_v1_knowledge_base_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_granary_v1_knowledge_base_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(GenerationState)(0),                  // 0: granary.v1.GenerationState
 	(RetentionBasis)(0),                   // 1: granary.v1.RetentionBasis
@@ -1984,70 +2106,72 @@ var file_granary_v1_knowledge_base_proto_goTypes = []any{
 	(*GetKnowledgeBaseResponse)(nil),      // 10: granary.v1.GetKnowledgeBaseResponse
 	(*ListKnowledgeBasesRequest)(nil),     // 11: granary.v1.ListKnowledgeBasesRequest
 	(*ListKnowledgeBasesResponse)(nil),    // 12: granary.v1.ListKnowledgeBasesResponse
-	(*UpdateKnowledgeBaseRequest)(nil),    // 13: granary.v1.UpdateKnowledgeBaseRequest
-	(*UpdateKnowledgeBaseResponse)(nil),   // 14: granary.v1.UpdateKnowledgeBaseResponse
-	(*DeleteKnowledgeBaseRequest)(nil),    // 15: granary.v1.DeleteKnowledgeBaseRequest
-	(*RebuildKnowledgeBaseRequest)(nil),   // 16: granary.v1.RebuildKnowledgeBaseRequest
-	(*RebuildKnowledgeBaseResponse)(nil),  // 17: granary.v1.RebuildKnowledgeBaseResponse
-	(*ControlRebuildRequest)(nil),         // 18: granary.v1.ControlRebuildRequest
-	(*ControlRebuildResponse)(nil),        // 19: granary.v1.ControlRebuildResponse
-	(*PromoteRebuildRequest)(nil),         // 20: granary.v1.PromoteRebuildRequest
-	(*PromoteRebuildResponse)(nil),        // 21: granary.v1.PromoteRebuildResponse
-	(*RollBackKnowledgeBaseRequest)(nil),  // 22: granary.v1.RollBackKnowledgeBaseRequest
-	(*RollBackKnowledgeBaseResponse)(nil), // 23: granary.v1.RollBackKnowledgeBaseResponse
-	nil,                                   // 24: granary.v1.KnowledgeBase.DocumentCountsEntry
-	nil,                                   // 25: granary.v1.KnowledgeBase.LabelsEntry
-	nil,                                   // 26: granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	(*ChunkingConfig)(nil),                // 27: granary.v1.ChunkingConfig
-	(*timestamppb.Timestamp)(nil),         // 28: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),           // 29: google.protobuf.Duration
-	(*Config)(nil),                        // 30: granary.v1.Config
-	(*EffectiveConfig)(nil),               // 31: granary.v1.EffectiveConfig
-	(*History)(nil),                       // 32: granary.v1.History
-	(ListOrder)(0),                        // 33: granary.v1.ListOrder
-	(*fieldmaskpb.FieldMask)(nil),         // 34: google.protobuf.FieldMask
-	(*CheckKnowledgeBaseRequest)(nil),     // 35: granary.v1.CheckKnowledgeBaseRequest
-	(*ListRevisionsRequest)(nil),          // 36: granary.v1.ListRevisionsRequest
-	(*RestoreKnowledgeBaseRequest)(nil),   // 37: granary.v1.RestoreKnowledgeBaseRequest
-	(*CheckKnowledgeBaseResponse)(nil),    // 38: granary.v1.CheckKnowledgeBaseResponse
-	(*emptypb.Empty)(nil),                 // 39: google.protobuf.Empty
-	(*ListRevisionsResponse)(nil),         // 40: granary.v1.ListRevisionsResponse
-	(*RestoreKnowledgeBaseResponse)(nil),  // 41: granary.v1.RestoreKnowledgeBaseResponse
+	(*GetAssistantRequest)(nil),           // 13: granary.v1.GetAssistantRequest
+	(*GetAssistantResponse)(nil),          // 14: granary.v1.GetAssistantResponse
+	(*UpdateKnowledgeBaseRequest)(nil),    // 15: granary.v1.UpdateKnowledgeBaseRequest
+	(*UpdateKnowledgeBaseResponse)(nil),   // 16: granary.v1.UpdateKnowledgeBaseResponse
+	(*DeleteKnowledgeBaseRequest)(nil),    // 17: granary.v1.DeleteKnowledgeBaseRequest
+	(*RebuildKnowledgeBaseRequest)(nil),   // 18: granary.v1.RebuildKnowledgeBaseRequest
+	(*RebuildKnowledgeBaseResponse)(nil),  // 19: granary.v1.RebuildKnowledgeBaseResponse
+	(*ControlRebuildRequest)(nil),         // 20: granary.v1.ControlRebuildRequest
+	(*ControlRebuildResponse)(nil),        // 21: granary.v1.ControlRebuildResponse
+	(*PromoteRebuildRequest)(nil),         // 22: granary.v1.PromoteRebuildRequest
+	(*PromoteRebuildResponse)(nil),        // 23: granary.v1.PromoteRebuildResponse
+	(*RollBackKnowledgeBaseRequest)(nil),  // 24: granary.v1.RollBackKnowledgeBaseRequest
+	(*RollBackKnowledgeBaseResponse)(nil), // 25: granary.v1.RollBackKnowledgeBaseResponse
+	nil,                                   // 26: granary.v1.KnowledgeBase.DocumentCountsEntry
+	nil,                                   // 27: granary.v1.KnowledgeBase.LabelsEntry
+	nil,                                   // 28: granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	(*ChunkingConfig)(nil),                // 29: granary.v1.ChunkingConfig
+	(*timestamppb.Timestamp)(nil),         // 30: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),           // 31: google.protobuf.Duration
+	(*Config)(nil),                        // 32: granary.v1.Config
+	(*EffectiveConfig)(nil),               // 33: granary.v1.EffectiveConfig
+	(*History)(nil),                       // 34: granary.v1.History
+	(ListOrder)(0),                        // 35: granary.v1.ListOrder
+	(*fieldmaskpb.FieldMask)(nil),         // 36: google.protobuf.FieldMask
+	(*CheckKnowledgeBaseRequest)(nil),     // 37: granary.v1.CheckKnowledgeBaseRequest
+	(*ListRevisionsRequest)(nil),          // 38: granary.v1.ListRevisionsRequest
+	(*RestoreKnowledgeBaseRequest)(nil),   // 39: granary.v1.RestoreKnowledgeBaseRequest
+	(*CheckKnowledgeBaseResponse)(nil),    // 40: granary.v1.CheckKnowledgeBaseResponse
+	(*emptypb.Empty)(nil),                 // 41: google.protobuf.Empty
+	(*ListRevisionsResponse)(nil),         // 42: granary.v1.ListRevisionsResponse
+	(*RestoreKnowledgeBaseResponse)(nil),  // 43: granary.v1.RestoreKnowledgeBaseResponse
 }
 var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Generation.state:type_name -> granary.v1.GenerationState
-	27, // 1: granary.v1.Generation.chunking:type_name -> granary.v1.ChunkingConfig
-	28, // 2: granary.v1.Generation.begin_time:type_name -> google.protobuf.Timestamp
-	28, // 3: granary.v1.Generation.serve_time:type_name -> google.protobuf.Timestamp
-	28, // 4: granary.v1.Generation.expire_time:type_name -> google.protobuf.Timestamp
+	29, // 1: granary.v1.Generation.chunking:type_name -> granary.v1.ChunkingConfig
+	30, // 2: granary.v1.Generation.begin_time:type_name -> google.protobuf.Timestamp
+	30, // 3: granary.v1.Generation.serve_time:type_name -> google.protobuf.Timestamp
+	30, // 4: granary.v1.Generation.expire_time:type_name -> google.protobuf.Timestamp
 	4,  // 5: granary.v1.Generation.kept:type_name -> granary.v1.KeptChunks
-	29, // 6: granary.v1.Retention.max_age:type_name -> google.protobuf.Duration
+	31, // 6: granary.v1.Retention.max_age:type_name -> google.protobuf.Duration
 	1,  // 7: granary.v1.Retention.from:type_name -> granary.v1.RetentionBasis
-	30, // 8: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
-	31, // 9: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
-	24, // 10: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
-	28, // 11: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	28, // 12: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
+	32, // 8: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
+	33, // 9: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
+	26, // 10: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
+	30, // 11: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	30, // 12: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
 	5,  // 13: granary.v1.KnowledgeBase.retention:type_name -> granary.v1.Retention
 	3,  // 14: granary.v1.KnowledgeBase.generations:type_name -> granary.v1.Generation
-	25, // 15: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
-	29, // 16: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
-	28, // 17: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
-	28, // 18: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
-	28, // 19: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
-	29, // 20: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
-	32, // 21: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
-	30, // 22: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	27, // 15: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
+	31, // 16: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
+	30, // 17: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
+	30, // 18: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
+	30, // 19: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
+	31, // 20: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
+	34, // 21: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
+	32, // 22: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
 	5,  // 23: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	26, // 24: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	29, // 25: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	29, // 26: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
+	28, // 24: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	31, // 25: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	31, // 26: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
 	6,  // 27: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	6,  // 28: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	33, // 29: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	35, // 29: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
 	6,  // 30: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
 	6,  // 31: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	34, // 32: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	36, // 32: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
 	6,  // 33: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	6,  // 34: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	2,  // 35: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
@@ -2056,30 +2180,32 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	6,  // 38: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	7,  // 39: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
 	9,  // 40: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	35, // 41: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	11, // 42: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	13, // 43: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	15, // 44: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	16, // 45: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	18, // 46: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	20, // 47: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	22, // 48: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	36, // 49: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
-	37, // 50: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
-	8,  // 51: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	10, // 52: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	38, // 53: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	12, // 54: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	14, // 55: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	39, // 56: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	17, // 57: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	19, // 58: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	21, // 59: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	23, // 60: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	40, // 61: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
-	41, // 62: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
-	51, // [51:63] is the sub-list for method output_type
-	39, // [39:51] is the sub-list for method input_type
+	13, // 41: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
+	37, // 42: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	11, // 43: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	15, // 44: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	17, // 45: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	18, // 46: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	20, // 47: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	22, // 48: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	24, // 49: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	38, // 50: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	39, // 51: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	8,  // 52: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	10, // 53: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	14, // 54: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
+	40, // 55: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	12, // 56: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	16, // 57: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	41, // 58: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	19, // 59: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	21, // 60: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	23, // 61: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	25, // 62: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	42, // 63: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	43, // 64: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	52, // [52:65] is the sub-list for method output_type
+	39, // [39:52] is the sub-list for method input_type
 	39, // [39:39] is the sub-list for extension type_name
 	39, // [39:39] is the sub-list for extension extendee
 	0,  // [0:39] is the sub-list for field type_name
@@ -2101,7 +2227,7 @@ func file_granary_v1_knowledge_base_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_knowledge_base_proto_rawDesc), len(file_granary_v1_knowledge_base_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

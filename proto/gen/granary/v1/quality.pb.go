@@ -570,6 +570,158 @@ func (x *ListUnansweredQuestionsResponse) GetQuestions() []*UnansweredQuestion {
 	return nil
 }
 
+// A query and how often it was searched for. Queries are grouped as in UnansweredQuestion.
+type FrequentQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The query, truncated to 512 bytes.
+	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	// Number of searches since the query entered the list.
+	Searches      int64                  `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
+	LastTime      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FrequentQuery) Reset() {
+	*x = FrequentQuery{}
+	mi := &file_granary_v1_quality_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FrequentQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FrequentQuery) ProtoMessage() {}
+
+func (x *FrequentQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FrequentQuery.ProtoReflect.Descriptor instead.
+func (*FrequentQuery) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *FrequentQuery) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *FrequentQuery) GetSearches() int64 {
+	if x != nil {
+		return x.Searches
+	}
+	return 0
+}
+
+func (x *FrequentQuery) GetLastTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastTime
+	}
+	return nil
+}
+
+type ListFrequentQueriesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFrequentQueriesRequest) Reset() {
+	*x = ListFrequentQueriesRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFrequentQueriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFrequentQueriesRequest) ProtoMessage() {}
+
+func (x *ListFrequentQueriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFrequentQueriesRequest.ProtoReflect.Descriptor instead.
+func (*ListFrequentQueriesRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ListFrequentQueriesRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+type ListFrequentQueriesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queries       []*FrequentQuery       `protobuf:"bytes,1,rep,name=queries,proto3" json:"queries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFrequentQueriesResponse) Reset() {
+	*x = ListFrequentQueriesResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFrequentQueriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFrequentQueriesResponse) ProtoMessage() {}
+
+func (x *ListFrequentQueriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFrequentQueriesResponse.ProtoReflect.Descriptor instead.
+func (*ListFrequentQueriesResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListFrequentQueriesResponse) GetQueries() []*FrequentQuery {
+	if x != nil {
+		return x.Queries
+	}
+	return nil
+}
+
 type DeleteUnansweredQuestionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
@@ -581,7 +733,7 @@ type DeleteUnansweredQuestionsRequest struct {
 
 func (x *DeleteUnansweredQuestionsRequest) Reset() {
 	*x = DeleteUnansweredQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[8]
+	mi := &file_granary_v1_quality_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +745,7 @@ func (x *DeleteUnansweredQuestionsRequest) String() string {
 func (*DeleteUnansweredQuestionsRequest) ProtoMessage() {}
 
 func (x *DeleteUnansweredQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[8]
+	mi := &file_granary_v1_quality_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +758,7 @@ func (x *DeleteUnansweredQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUnansweredQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUnansweredQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteUnansweredQuestionsRequest) GetKnowledgeBase() string {
@@ -631,7 +783,7 @@ type DeleteUnansweredQuestionsResponse struct {
 
 func (x *DeleteUnansweredQuestionsResponse) Reset() {
 	*x = DeleteUnansweredQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[9]
+	mi := &file_granary_v1_quality_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +795,7 @@ func (x *DeleteUnansweredQuestionsResponse) String() string {
 func (*DeleteUnansweredQuestionsResponse) ProtoMessage() {}
 
 func (x *DeleteUnansweredQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[9]
+	mi := &file_granary_v1_quality_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +808,7 @@ func (x *DeleteUnansweredQuestionsResponse) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use DeleteUnansweredQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUnansweredQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{12}
 }
 
 // A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
@@ -676,7 +828,7 @@ type TestQuestion struct {
 
 func (x *TestQuestion) Reset() {
 	*x = TestQuestion{}
-	mi := &file_granary_v1_quality_proto_msgTypes[10]
+	mi := &file_granary_v1_quality_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +840,7 @@ func (x *TestQuestion) String() string {
 func (*TestQuestion) ProtoMessage() {}
 
 func (x *TestQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[10]
+	mi := &file_granary_v1_quality_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +853,7 @@ func (x *TestQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestQuestion.ProtoReflect.Descriptor instead.
 func (*TestQuestion) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TestQuestion) GetId() string {
@@ -746,7 +898,7 @@ type ExpectedDocument struct {
 
 func (x *ExpectedDocument) Reset() {
 	*x = ExpectedDocument{}
-	mi := &file_granary_v1_quality_proto_msgTypes[11]
+	mi := &file_granary_v1_quality_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +910,7 @@ func (x *ExpectedDocument) String() string {
 func (*ExpectedDocument) ProtoMessage() {}
 
 func (x *ExpectedDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[11]
+	mi := &file_granary_v1_quality_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +923,7 @@ func (x *ExpectedDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectedDocument.ProtoReflect.Descriptor instead.
 func (*ExpectedDocument) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExpectedDocument) GetId() string {
@@ -805,7 +957,7 @@ type ListTestQuestionsRequest struct {
 
 func (x *ListTestQuestionsRequest) Reset() {
 	*x = ListTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[12]
+	mi := &file_granary_v1_quality_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +969,7 @@ func (x *ListTestQuestionsRequest) String() string {
 func (*ListTestQuestionsRequest) ProtoMessage() {}
 
 func (x *ListTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[12]
+	mi := &file_granary_v1_quality_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +982,7 @@ func (x *ListTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTestQuestionsRequest) GetKnowledgeBase() string {
@@ -852,7 +1004,7 @@ type ListTestQuestionsResponse struct {
 
 func (x *ListTestQuestionsResponse) Reset() {
 	*x = ListTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[13]
+	mi := &file_granary_v1_quality_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +1016,7 @@ func (x *ListTestQuestionsResponse) String() string {
 func (*ListTestQuestionsResponse) ProtoMessage() {}
 
 func (x *ListTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[13]
+	mi := &file_granary_v1_quality_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +1029,7 @@ func (x *ListTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListTestQuestionsResponse) GetQuestions() []*TestQuestion {
@@ -911,7 +1063,7 @@ type SuggestTestQuestionsRequest struct {
 
 func (x *SuggestTestQuestionsRequest) Reset() {
 	*x = SuggestTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[14]
+	mi := &file_granary_v1_quality_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1075,7 @@ func (x *SuggestTestQuestionsRequest) String() string {
 func (*SuggestTestQuestionsRequest) ProtoMessage() {}
 
 func (x *SuggestTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[14]
+	mi := &file_granary_v1_quality_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1088,7 @@ func (x *SuggestTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuggestTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*SuggestTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SuggestTestQuestionsRequest) GetKnowledgeBase() string {
@@ -956,7 +1108,7 @@ type SuggestTestQuestionsResponse struct {
 
 func (x *SuggestTestQuestionsResponse) Reset() {
 	*x = SuggestTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[15]
+	mi := &file_granary_v1_quality_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1120,7 @@ func (x *SuggestTestQuestionsResponse) String() string {
 func (*SuggestTestQuestionsResponse) ProtoMessage() {}
 
 func (x *SuggestTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[15]
+	mi := &file_granary_v1_quality_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1133,7 @@ func (x *SuggestTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuggestTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*SuggestTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SuggestTestQuestionsResponse) GetQuestions() []*TestQuestion {
@@ -1004,7 +1156,7 @@ type SetTestQuestionsRequest struct {
 
 func (x *SetTestQuestionsRequest) Reset() {
 	*x = SetTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[16]
+	mi := &file_granary_v1_quality_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1168,7 @@ func (x *SetTestQuestionsRequest) String() string {
 func (*SetTestQuestionsRequest) ProtoMessage() {}
 
 func (x *SetTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[16]
+	mi := &file_granary_v1_quality_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1181,7 @@ func (x *SetTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*SetTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetTestQuestionsRequest) GetKnowledgeBase() string {
@@ -1063,7 +1215,7 @@ type SetTestQuestionsResponse struct {
 
 func (x *SetTestQuestionsResponse) Reset() {
 	*x = SetTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[17]
+	mi := &file_granary_v1_quality_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1227,7 @@ func (x *SetTestQuestionsResponse) String() string {
 func (*SetTestQuestionsResponse) ProtoMessage() {}
 
 func (x *SetTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[17]
+	mi := &file_granary_v1_quality_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1240,7 @@ func (x *SetTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*SetTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetTestQuestionsResponse) GetQuestions() []*TestQuestion {
@@ -1111,7 +1263,7 @@ type DeleteTestQuestionsRequest struct {
 
 func (x *DeleteTestQuestionsRequest) Reset() {
 	*x = DeleteTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[18]
+	mi := &file_granary_v1_quality_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1275,7 @@ func (x *DeleteTestQuestionsRequest) String() string {
 func (*DeleteTestQuestionsRequest) ProtoMessage() {}
 
 func (x *DeleteTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[18]
+	mi := &file_granary_v1_quality_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1288,7 @@ func (x *DeleteTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteTestQuestionsRequest) GetKnowledgeBase() string {
@@ -1168,7 +1320,7 @@ type DeleteTestQuestionsResponse struct {
 
 func (x *DeleteTestQuestionsResponse) Reset() {
 	*x = DeleteTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[19]
+	mi := &file_granary_v1_quality_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1332,7 @@ func (x *DeleteTestQuestionsResponse) String() string {
 func (*DeleteTestQuestionsResponse) ProtoMessage() {}
 
 func (x *DeleteTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[19]
+	mi := &file_granary_v1_quality_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1345,7 @@ func (x *DeleteTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{22}
 }
 
 // The results of evaluating the test questions at one revision with one set of retrieval settings.
@@ -1237,7 +1389,7 @@ type TestRun struct {
 
 func (x *TestRun) Reset() {
 	*x = TestRun{}
-	mi := &file_granary_v1_quality_proto_msgTypes[20]
+	mi := &file_granary_v1_quality_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1401,7 @@ func (x *TestRun) String() string {
 func (*TestRun) ProtoMessage() {}
 
 func (x *TestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[20]
+	mi := &file_granary_v1_quality_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1414,7 @@ func (x *TestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
 func (*TestRun) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TestRun) GetNumber() int32 {
@@ -1390,7 +1542,7 @@ type TestResult struct {
 
 func (x *TestResult) Reset() {
 	*x = TestResult{}
-	mi := &file_granary_v1_quality_proto_msgTypes[21]
+	mi := &file_granary_v1_quality_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1554,7 @@ func (x *TestResult) String() string {
 func (*TestResult) ProtoMessage() {}
 
 func (x *TestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[21]
+	mi := &file_granary_v1_quality_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1567,7 @@ func (x *TestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestResult.ProtoReflect.Descriptor instead.
 func (*TestResult) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TestResult) GetQuestionId() string {
@@ -1455,7 +1607,7 @@ type CreateTestRunRequest struct {
 
 func (x *CreateTestRunRequest) Reset() {
 	*x = CreateTestRunRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[22]
+	mi := &file_granary_v1_quality_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1619,7 @@ func (x *CreateTestRunRequest) String() string {
 func (*CreateTestRunRequest) ProtoMessage() {}
 
 func (x *CreateTestRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[22]
+	mi := &file_granary_v1_quality_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1632,7 @@ func (x *CreateTestRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTestRunRequest.ProtoReflect.Descriptor instead.
 func (*CreateTestRunRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateTestRunRequest) GetKnowledgeBase() string {
@@ -1520,7 +1672,7 @@ type CreateTestRunResponse struct {
 
 func (x *CreateTestRunResponse) Reset() {
 	*x = CreateTestRunResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[23]
+	mi := &file_granary_v1_quality_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1684,7 @@ func (x *CreateTestRunResponse) String() string {
 func (*CreateTestRunResponse) ProtoMessage() {}
 
 func (x *CreateTestRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[23]
+	mi := &file_granary_v1_quality_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1697,7 @@ func (x *CreateTestRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTestRunResponse.ProtoReflect.Descriptor instead.
 func (*CreateTestRunResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateTestRunResponse) GetRun() *TestRun {
@@ -1565,7 +1717,7 @@ type ListTestRunsRequest struct {
 
 func (x *ListTestRunsRequest) Reset() {
 	*x = ListTestRunsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[24]
+	mi := &file_granary_v1_quality_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1729,7 @@ func (x *ListTestRunsRequest) String() string {
 func (*ListTestRunsRequest) ProtoMessage() {}
 
 func (x *ListTestRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[24]
+	mi := &file_granary_v1_quality_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1742,7 @@ func (x *ListTestRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListTestRunsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListTestRunsRequest) GetKnowledgeBase() string {
@@ -1609,7 +1761,7 @@ type ListTestRunsResponse struct {
 
 func (x *ListTestRunsResponse) Reset() {
 	*x = ListTestRunsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[25]
+	mi := &file_granary_v1_quality_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1773,7 @@ func (x *ListTestRunsResponse) String() string {
 func (*ListTestRunsResponse) ProtoMessage() {}
 
 func (x *ListTestRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[25]
+	mi := &file_granary_v1_quality_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1786,7 @@ func (x *ListTestRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListTestRunsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListTestRunsResponse) GetRuns() []*TestRun {
@@ -1655,7 +1807,7 @@ type GetTestRunRequest struct {
 
 func (x *GetTestRunRequest) Reset() {
 	*x = GetTestRunRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[26]
+	mi := &file_granary_v1_quality_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1819,7 @@ func (x *GetTestRunRequest) String() string {
 func (*GetTestRunRequest) ProtoMessage() {}
 
 func (x *GetTestRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[26]
+	mi := &file_granary_v1_quality_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1832,7 @@ func (x *GetTestRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTestRunRequest.ProtoReflect.Descriptor instead.
 func (*GetTestRunRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetTestRunRequest) GetKnowledgeBase() string {
@@ -1706,7 +1858,7 @@ type GetTestRunResponse struct {
 
 func (x *GetTestRunResponse) Reset() {
 	*x = GetTestRunResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[27]
+	mi := &file_granary_v1_quality_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1870,7 @@ func (x *GetTestRunResponse) String() string {
 func (*GetTestRunResponse) ProtoMessage() {}
 
 func (x *GetTestRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[27]
+	mi := &file_granary_v1_quality_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1883,7 @@ func (x *GetTestRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTestRunResponse.ProtoReflect.Descriptor instead.
 func (*GetTestRunResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetTestRunResponse) GetRun() *TestRun {
@@ -1760,7 +1912,7 @@ type AnswerScore struct {
 
 func (x *AnswerScore) Reset() {
 	*x = AnswerScore{}
-	mi := &file_granary_v1_quality_proto_msgTypes[28]
+	mi := &file_granary_v1_quality_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1924,7 @@ func (x *AnswerScore) String() string {
 func (*AnswerScore) ProtoMessage() {}
 
 func (x *AnswerScore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[28]
+	mi := &file_granary_v1_quality_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1937,7 @@ func (x *AnswerScore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerScore.ProtoReflect.Descriptor instead.
 func (*AnswerScore) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AnswerScore) GetPhrasesExpected() int32 {
@@ -1839,7 +1991,7 @@ type TestAnswersRequest struct {
 
 func (x *TestAnswersRequest) Reset() {
 	*x = TestAnswersRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[29]
+	mi := &file_granary_v1_quality_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +2003,7 @@ func (x *TestAnswersRequest) String() string {
 func (*TestAnswersRequest) ProtoMessage() {}
 
 func (x *TestAnswersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[29]
+	mi := &file_granary_v1_quality_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +2016,7 @@ func (x *TestAnswersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestAnswersRequest.ProtoReflect.Descriptor instead.
 func (*TestAnswersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TestAnswersRequest) GetKnowledgeBase() string {
@@ -1912,7 +2064,7 @@ type TestAnswersResponse struct {
 
 func (x *TestAnswersResponse) Reset() {
 	*x = TestAnswersResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[30]
+	mi := &file_granary_v1_quality_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2076,7 @@ func (x *TestAnswersResponse) String() string {
 func (*TestAnswersResponse) ProtoMessage() {}
 
 func (x *TestAnswersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[30]
+	mi := &file_granary_v1_quality_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2089,7 @@ func (x *TestAnswersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestAnswersResponse.ProtoReflect.Descriptor instead.
 func (*TestAnswersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TestAnswersResponse) GetItem() isTestAnswersResponse_Item {
@@ -2043,7 +2195,15 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x1eListUnansweredQuestionsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"_\n" +
 	"\x1fListUnansweredQuestionsResponse\x12<\n" +
-	"\tquestions\x18\x01 \x03(\v2\x1e.granary.v1.UnansweredQuestionR\tquestions\"\xb5\x01\n" +
+	"\tquestions\x18\x01 \x03(\v2\x1e.granary.v1.UnansweredQuestionR\tquestions\"z\n" +
+	"\rFrequentQuery\x12\x14\n" +
+	"\x05query\x18\x01 \x01(\tR\x05query\x12\x1a\n" +
+	"\bsearches\x18\x02 \x01(\x03R\bsearches\x127\n" +
+	"\tlast_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\"\x81\x01\n" +
+	"\x1aListFrequentQueriesRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"R\n" +
+	"\x1bListFrequentQueriesResponse\x123\n" +
+	"\aqueries\x18\x01 \x03(\v2\x19.granary.v1.FrequentQueryR\aqueries\"\xb5\x01\n" +
 	" DeleteUnansweredQuestionsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12,\n" +
 	"\aqueries\x18\x02 \x03(\tB\x12\xbaH\x0f\x92\x01\f\b\x01\x10\xc8\x01\"\x05r\x03(\x80@R\aqueries\"#\n" +
@@ -2140,10 +2300,12 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunH\x00R\x03run\x12\x14\n" +
 	"\x05query\x18\x03 \x01(\tR\x05query\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04textB\x06\n" +
-	"\x04item2\xba\t\n" +
+	"\x04item2\xaf\n" +
+	"\n" +
 	"\x0eQualityService\x12^\n" +
 	"\fGetAnalytics\x12\x1f.granary.v1.GetAnalyticsRequest\x1a .granary.v1.GetAnalyticsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12\x7f\n" +
-	"\x17ListUnansweredQuestions\x12*.granary.v1.ListUnansweredQuestionsRequest\x1a+.granary.v1.ListUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12\x85\x01\n" +
+	"\x17ListUnansweredQuestions\x12*.granary.v1.ListUnansweredQuestionsRequest\x1a+.granary.v1.ListUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12s\n" +
+	"\x13ListFrequentQueries\x12&.granary.v1.ListFrequentQueriesRequest\x1a'.granary.v1.ListFrequentQueriesResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12\x85\x01\n" +
 	"\x19DeleteUnansweredQuestions\x12,.granary.v1.DeleteUnansweredQuestionsRequest\x1a-.granary.v1.DeleteUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12m\n" +
 	"\x11ListTestQuestions\x12$.granary.v1.ListTestQuestionsRequest\x1a%.granary.v1.ListTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12v\n" +
 	"\x14SuggestTestQuestions\x12'.granary.v1.SuggestTestQuestionsRequest\x1a(.granary.v1.SuggestTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12j\n" +
@@ -2167,7 +2329,7 @@ func file_granary_v1_quality_proto_rawDescGZIP() []byte {
 	return file_granary_v1_quality_proto_rawDescData
 }
 
-var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_granary_v1_quality_proto_goTypes = []any{
 	(*GetAnalyticsRequest)(nil),               // 0: granary.v1.GetAnalyticsRequest
 	(*GetAnalyticsResponse)(nil),              // 1: granary.v1.GetAnalyticsResponse
@@ -2177,89 +2339,96 @@ var file_granary_v1_quality_proto_goTypes = []any{
 	(*UnansweredQuestion)(nil),                // 5: granary.v1.UnansweredQuestion
 	(*ListUnansweredQuestionsRequest)(nil),    // 6: granary.v1.ListUnansweredQuestionsRequest
 	(*ListUnansweredQuestionsResponse)(nil),   // 7: granary.v1.ListUnansweredQuestionsResponse
-	(*DeleteUnansweredQuestionsRequest)(nil),  // 8: granary.v1.DeleteUnansweredQuestionsRequest
-	(*DeleteUnansweredQuestionsResponse)(nil), // 9: granary.v1.DeleteUnansweredQuestionsResponse
-	(*TestQuestion)(nil),                      // 10: granary.v1.TestQuestion
-	(*ExpectedDocument)(nil),                  // 11: granary.v1.ExpectedDocument
-	(*ListTestQuestionsRequest)(nil),          // 12: granary.v1.ListTestQuestionsRequest
-	(*ListTestQuestionsResponse)(nil),         // 13: granary.v1.ListTestQuestionsResponse
-	(*SuggestTestQuestionsRequest)(nil),       // 14: granary.v1.SuggestTestQuestionsRequest
-	(*SuggestTestQuestionsResponse)(nil),      // 15: granary.v1.SuggestTestQuestionsResponse
-	(*SetTestQuestionsRequest)(nil),           // 16: granary.v1.SetTestQuestionsRequest
-	(*SetTestQuestionsResponse)(nil),          // 17: granary.v1.SetTestQuestionsResponse
-	(*DeleteTestQuestionsRequest)(nil),        // 18: granary.v1.DeleteTestQuestionsRequest
-	(*DeleteTestQuestionsResponse)(nil),       // 19: granary.v1.DeleteTestQuestionsResponse
-	(*TestRun)(nil),                           // 20: granary.v1.TestRun
-	(*TestResult)(nil),                        // 21: granary.v1.TestResult
-	(*CreateTestRunRequest)(nil),              // 22: granary.v1.CreateTestRunRequest
-	(*CreateTestRunResponse)(nil),             // 23: granary.v1.CreateTestRunResponse
-	(*ListTestRunsRequest)(nil),               // 24: granary.v1.ListTestRunsRequest
-	(*ListTestRunsResponse)(nil),              // 25: granary.v1.ListTestRunsResponse
-	(*GetTestRunRequest)(nil),                 // 26: granary.v1.GetTestRunRequest
-	(*GetTestRunResponse)(nil),                // 27: granary.v1.GetTestRunResponse
-	(*AnswerScore)(nil),                       // 28: granary.v1.AnswerScore
-	(*TestAnswersRequest)(nil),                // 29: granary.v1.TestAnswersRequest
-	(*TestAnswersResponse)(nil),               // 30: granary.v1.TestAnswersResponse
-	(DocumentState)(0),                        // 31: granary.v1.DocumentState
-	(*timestamppb.Timestamp)(nil),             // 32: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),               // 33: google.protobuf.Duration
-	(*RetrievalConfig)(nil),                   // 34: granary.v1.RetrievalConfig
+	(*FrequentQuery)(nil),                     // 8: granary.v1.FrequentQuery
+	(*ListFrequentQueriesRequest)(nil),        // 9: granary.v1.ListFrequentQueriesRequest
+	(*ListFrequentQueriesResponse)(nil),       // 10: granary.v1.ListFrequentQueriesResponse
+	(*DeleteUnansweredQuestionsRequest)(nil),  // 11: granary.v1.DeleteUnansweredQuestionsRequest
+	(*DeleteUnansweredQuestionsResponse)(nil), // 12: granary.v1.DeleteUnansweredQuestionsResponse
+	(*TestQuestion)(nil),                      // 13: granary.v1.TestQuestion
+	(*ExpectedDocument)(nil),                  // 14: granary.v1.ExpectedDocument
+	(*ListTestQuestionsRequest)(nil),          // 15: granary.v1.ListTestQuestionsRequest
+	(*ListTestQuestionsResponse)(nil),         // 16: granary.v1.ListTestQuestionsResponse
+	(*SuggestTestQuestionsRequest)(nil),       // 17: granary.v1.SuggestTestQuestionsRequest
+	(*SuggestTestQuestionsResponse)(nil),      // 18: granary.v1.SuggestTestQuestionsResponse
+	(*SetTestQuestionsRequest)(nil),           // 19: granary.v1.SetTestQuestionsRequest
+	(*SetTestQuestionsResponse)(nil),          // 20: granary.v1.SetTestQuestionsResponse
+	(*DeleteTestQuestionsRequest)(nil),        // 21: granary.v1.DeleteTestQuestionsRequest
+	(*DeleteTestQuestionsResponse)(nil),       // 22: granary.v1.DeleteTestQuestionsResponse
+	(*TestRun)(nil),                           // 23: granary.v1.TestRun
+	(*TestResult)(nil),                        // 24: granary.v1.TestResult
+	(*CreateTestRunRequest)(nil),              // 25: granary.v1.CreateTestRunRequest
+	(*CreateTestRunResponse)(nil),             // 26: granary.v1.CreateTestRunResponse
+	(*ListTestRunsRequest)(nil),               // 27: granary.v1.ListTestRunsRequest
+	(*ListTestRunsResponse)(nil),              // 28: granary.v1.ListTestRunsResponse
+	(*GetTestRunRequest)(nil),                 // 29: granary.v1.GetTestRunRequest
+	(*GetTestRunResponse)(nil),                // 30: granary.v1.GetTestRunResponse
+	(*AnswerScore)(nil),                       // 31: granary.v1.AnswerScore
+	(*TestAnswersRequest)(nil),                // 32: granary.v1.TestAnswersRequest
+	(*TestAnswersResponse)(nil),               // 33: granary.v1.TestAnswersResponse
+	(DocumentState)(0),                        // 34: granary.v1.DocumentState
+	(*timestamppb.Timestamp)(nil),             // 35: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),               // 36: google.protobuf.Duration
+	(*RetrievalConfig)(nil),                   // 37: granary.v1.RetrievalConfig
 }
 var file_granary_v1_quality_proto_depIdxs = []int32{
 	2,  // 0: granary.v1.GetAnalyticsResponse.states:type_name -> granary.v1.StateCount
 	3,  // 1: granary.v1.GetAnalyticsResponse.index:type_name -> granary.v1.IndexHealth
 	4,  // 2: granary.v1.GetAnalyticsResponse.hours:type_name -> granary.v1.SearchCount
 	4,  // 3: granary.v1.GetAnalyticsResponse.days:type_name -> granary.v1.SearchCount
-	31, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
-	32, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
-	33, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
-	32, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
+	34, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
+	35, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
+	36, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
+	35, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
 	5,  // 8: granary.v1.ListUnansweredQuestionsResponse.questions:type_name -> granary.v1.UnansweredQuestion
-	11, // 9: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
-	10, // 10: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	10, // 11: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	10, // 12: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
-	10, // 13: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	32, // 14: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
-	34, // 15: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
-	21, // 16: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
-	28, // 17: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
-	28, // 18: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
-	34, // 19: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	20, // 20: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
-	20, // 21: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
-	20, // 22: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
-	34, // 23: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	10, // 24: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
-	21, // 25: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
-	20, // 26: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
-	0,  // 27: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
-	6,  // 28: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
-	8,  // 29: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
-	12, // 30: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
-	14, // 31: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
-	16, // 32: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
-	18, // 33: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
-	22, // 34: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
-	29, // 35: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
-	24, // 36: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
-	26, // 37: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
-	1,  // 38: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
-	7,  // 39: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
-	9,  // 40: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
-	13, // 41: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
-	15, // 42: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
-	17, // 43: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
-	19, // 44: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
-	23, // 45: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
-	30, // 46: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
-	25, // 47: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
-	27, // 48: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
-	38, // [38:49] is the sub-list for method output_type
-	27, // [27:38] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	35, // 9: granary.v1.FrequentQuery.last_time:type_name -> google.protobuf.Timestamp
+	8,  // 10: granary.v1.ListFrequentQueriesResponse.queries:type_name -> granary.v1.FrequentQuery
+	14, // 11: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
+	13, // 12: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	13, // 13: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	13, // 14: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
+	13, // 15: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	35, // 16: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
+	37, // 17: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
+	24, // 18: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
+	31, // 19: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
+	31, // 20: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
+	37, // 21: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	23, // 22: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
+	23, // 23: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
+	23, // 24: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
+	37, // 25: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	13, // 26: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
+	24, // 27: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
+	23, // 28: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
+	0,  // 29: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
+	6,  // 30: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
+	9,  // 31: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
+	11, // 32: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
+	15, // 33: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
+	17, // 34: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
+	19, // 35: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
+	21, // 36: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
+	25, // 37: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
+	32, // 38: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
+	27, // 39: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
+	29, // 40: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
+	1,  // 41: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
+	7,  // 42: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
+	10, // 43: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
+	12, // 44: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
+	16, // 45: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
+	18, // 46: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
+	20, // 47: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
+	22, // 48: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
+	26, // 49: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
+	33, // 50: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
+	28, // 51: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
+	30, // 52: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
+	41, // [41:53] is the sub-list for method output_type
+	29, // [29:41] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_quality_proto_init() }
@@ -2270,7 +2439,7 @@ func file_granary_v1_quality_proto_init() {
 	file_granary_v1_config_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()
-	file_granary_v1_quality_proto_msgTypes[30].OneofWrappers = []any{
+	file_granary_v1_quality_proto_msgTypes[33].OneofWrappers = []any{
 		(*TestAnswersResponse_Result)(nil),
 		(*TestAnswersResponse_Run)(nil),
 	}
@@ -2280,7 +2449,7 @@ func file_granary_v1_quality_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_quality_proto_rawDesc), len(file_granary_v1_quality_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -470,6 +470,10 @@ type SearchRequest struct {
 	// Marks a test search, which is excluded from the knowledge base's analytics and unanswered
 	// questions.
 	Trial bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
+	// For search boxes: all hits have their sections, and a last word that no document has is
+	// completed from titles, headings or the closest passages, which can cost a second vector
+	// operation. Completion is skipped with knowledge_bases or page_size.
+	AsYouType bool `protobuf:"varint,200,opt,name=as_you_type,json=asYouType,proto3" json:"as_you_type,omitempty"`
 	// Searches only the documents that this user may see. Requires the permission to see all
 	// documents, which admins have.
 	AsUser *EndUser `protobuf:"bytes,50,opt,name=as_user,json=asUser,proto3" json:"as_user,omitempty"`
@@ -602,6 +606,13 @@ func (x *SearchRequest) GetGeneration() int64 {
 func (x *SearchRequest) GetTrial() bool {
 	if x != nil {
 		return x.Trial
+	}
+	return false
+}
+
+func (x *SearchRequest) GetAsYouType() bool {
+	if x != nil {
+		return x.AsYouType
 	}
 	return false
 }
@@ -1207,6 +1218,11 @@ type Hit struct {
 	// those that follow it.
 	Before []*Chunk `protobuf:"bytes,21,rep,name=before,proto3" json:"before,omitempty"`
 	After  []*Chunk `protobuf:"bytes,22,rep,name=after,proto3" json:"after,omitempty"`
+	// The sections that text consists of, in order. Set for web pages whose headings have anchors, and
+	// with as_you_type.
+	Sections []*Section `protobuf:"bytes,200,rep,name=sections,proto3" json:"sections,omitempty"`
+	// The document has an access rule.
+	Restricted bool `protobuf:"varint,201,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	// The document's date: the metadata value that retrieval.date_key names, or else as in Document.
 	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1397,11 +1413,89 @@ func (x *Hit) GetAfter() []*Chunk {
 	return nil
 }
 
+func (x *Hit) GetSections() []*Section {
+	if x != nil {
+		return x.Sections
+	}
+	return nil
+}
+
+func (x *Hit) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
 func (x *Hit) GetDocumentTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.DocumentTime
 	}
 	return nil
+}
+
+// A part of a hit's text, which ends where the next one starts. Offsets count bytes of Hit.text.
+type Section struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Where the heading starts.
+	Start int32 `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	// Where the text below the heading starts. It equals start if the heading is in an earlier chunk.
+	BodyStart int32 `protobuf:"varint,2,opt,name=body_start,json=bodyStart,proto3" json:"body_start,omitempty"`
+	// The URL fragment of the nearest heading that has one, percent-encoded and without "#".
+	Anchor        string `protobuf:"bytes,3,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Section) Reset() {
+	*x = Section{}
+	mi := &file_granary_v1_search_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Section) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Section) ProtoMessage() {}
+
+func (x *Section) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_search_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Section.ProtoReflect.Descriptor instead.
+func (*Section) Descriptor() ([]byte, []int) {
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Section) GetStart() int32 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Section) GetBodyStart() int32 {
+	if x != nil {
+		return x.BodyStart
+	}
+	return 0
+}
+
+func (x *Section) GetAnchor() string {
+	if x != nil {
+		return x.Anchor
+	}
+	return ""
 }
 
 type ScoreParts struct {
@@ -1423,7 +1517,7 @@ type ScoreParts struct {
 
 func (x *ScoreParts) Reset() {
 	*x = ScoreParts{}
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1529,7 @@ func (x *ScoreParts) String() string {
 func (*ScoreParts) ProtoMessage() {}
 
 func (x *ScoreParts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1542,7 @@ func (x *ScoreParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScoreParts.ProtoReflect.Descriptor instead.
 func (*ScoreParts) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ScoreParts) GetBm25() float64 {
@@ -1503,7 +1597,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_granary_v1_search_proto_msgTypes[14]
+	mi := &file_granary_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1515,7 +1609,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[14]
+	mi := &file_granary_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1528,7 +1622,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Range) GetStart() int32 {
@@ -1574,7 +1668,7 @@ type Explain struct {
 
 func (x *Explain) Reset() {
 	*x = Explain{}
-	mi := &file_granary_v1_search_proto_msgTypes[15]
+	mi := &file_granary_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1680,7 @@ func (x *Explain) String() string {
 func (*Explain) ProtoMessage() {}
 
 func (x *Explain) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[15]
+	mi := &file_granary_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1693,7 @@ func (x *Explain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explain.ProtoReflect.Descriptor instead.
 func (*Explain) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Explain) GetPlan() string {
@@ -1690,7 +1784,7 @@ type ExplainStep struct {
 
 func (x *ExplainStep) Reset() {
 	*x = ExplainStep{}
-	mi := &file_granary_v1_search_proto_msgTypes[16]
+	mi := &file_granary_v1_search_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1796,7 @@ func (x *ExplainStep) String() string {
 func (*ExplainStep) ProtoMessage() {}
 
 func (x *ExplainStep) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[16]
+	mi := &file_granary_v1_search_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1809,7 @@ func (x *ExplainStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainStep.ProtoReflect.Descriptor instead.
 func (*ExplainStep) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExplainStep) GetName() string {
@@ -1775,7 +1869,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x9a\x06\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xbb\x06\n" +
 	"\rSearchRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
@@ -1796,7 +1890,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\v \x01(\x03B\a\xbaH\x04\"\x02(\x00R\n" +
 	"generation\x12\x14\n" +
-	"\x05trial\x18\f \x01(\bR\x05trial\x12,\n" +
+	"\x05trial\x18\f \x01(\bR\x05trial\x12\x1f\n" +
+	"\vas_you_type\x18\xc8\x01 \x01(\bR\tasYouType\x12,\n" +
 	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12K\n" +
 	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12&\n" +
 	"\tpage_size\x18o \x01(\x05B\t\xbaH\x06\x1a\x04\x18d(\x00R\bpageSize\x12'\n" +
@@ -1848,7 +1943,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xb7\a\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\x8a\b\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
@@ -1876,14 +1971,23 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x06origin\x18\x13 \x01(\tR\x06origin\x12!\n" +
 	"\fsnippet_html\x18\x14 \x01(\tR\vsnippetHtml\x12)\n" +
 	"\x06before\x18\x15 \x03(\v2\x11.granary.v1.ChunkR\x06before\x12'\n" +
-	"\x05after\x18\x16 \x03(\v2\x11.granary.v1.ChunkR\x05after\x12?\n" +
+	"\x05after\x18\x16 \x03(\v2\x11.granary.v1.ChunkR\x05after\x120\n" +
+	"\bsections\x18\xc8\x01 \x03(\v2\x13.granary.v1.SectionR\bsections\x12\x1f\n" +
+	"\n" +
+	"restricted\x18\xc9\x01 \x01(\bR\n" +
+	"restricted\x12?\n" +
 	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
 	"\x12TypedMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xc4\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"V\n" +
+	"\aSection\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\x05R\x05start\x12\x1d\n" +
+	"\n" +
+	"body_start\x18\x02 \x01(\x05R\tbodyStart\x12\x16\n" +
+	"\x06anchor\x18\x03 \x01(\tR\x06anchor\"\xc4\x01\n" +
 	"\n" +
 	"ScoreParts\x12\x12\n" +
 	"\x04bm25\x18\x01 \x01(\x01R\x04bm25\x12\x18\n" +
@@ -1945,7 +2049,7 @@ func file_granary_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_granary_v1_search_proto_goTypes = []any{
 	(FeedbackKind)(0),             // 0: granary.v1.FeedbackKind
 	(*Feedback)(nil),              // 1: granary.v1.Feedback
@@ -1961,69 +2065,71 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*ExplainSearchResponse)(nil), // 11: granary.v1.ExplainSearchResponse
 	(*DocumentsOnTheWay)(nil),     // 12: granary.v1.DocumentsOnTheWay
 	(*Hit)(nil),                   // 13: granary.v1.Hit
-	(*ScoreParts)(nil),            // 14: granary.v1.ScoreParts
-	(*Range)(nil),                 // 15: granary.v1.Range
-	(*Explain)(nil),               // 16: granary.v1.Explain
-	(*ExplainStep)(nil),           // 17: granary.v1.ExplainStep
-	nil,                           // 18: granary.v1.Hit.MetadataEntry
-	nil,                           // 19: granary.v1.Hit.TypedMetadataEntry
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
-	(*RetrievalConfig)(nil),       // 21: granary.v1.RetrievalConfig
-	(*EndUser)(nil),               // 22: granary.v1.EndUser
-	(*EffectiveConfig)(nil),       // 23: granary.v1.EffectiveConfig
-	(*Chunk)(nil),                 // 24: granary.v1.Chunk
-	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
-	(*MetadataValue)(nil),         // 26: granary.v1.MetadataValue
-	(*SuggestRequest)(nil),        // 27: granary.v1.SuggestRequest
-	(*ListFacetsRequest)(nil),     // 28: granary.v1.ListFacetsRequest
-	(*SuggestResponse)(nil),       // 29: granary.v1.SuggestResponse
-	(*ListFacetsResponse)(nil),    // 30: granary.v1.ListFacetsResponse
+	(*Section)(nil),               // 14: granary.v1.Section
+	(*ScoreParts)(nil),            // 15: granary.v1.ScoreParts
+	(*Range)(nil),                 // 16: granary.v1.Range
+	(*Explain)(nil),               // 17: granary.v1.Explain
+	(*ExplainStep)(nil),           // 18: granary.v1.ExplainStep
+	nil,                           // 19: granary.v1.Hit.MetadataEntry
+	nil,                           // 20: granary.v1.Hit.TypedMetadataEntry
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*RetrievalConfig)(nil),       // 22: granary.v1.RetrievalConfig
+	(*EndUser)(nil),               // 23: granary.v1.EndUser
+	(*EffectiveConfig)(nil),       // 24: granary.v1.EffectiveConfig
+	(*Chunk)(nil),                 // 25: granary.v1.Chunk
+	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
+	(*MetadataValue)(nil),         // 27: granary.v1.MetadataValue
+	(*SuggestRequest)(nil),        // 28: granary.v1.SuggestRequest
+	(*ListFacetsRequest)(nil),     // 29: granary.v1.ListFacetsRequest
+	(*SuggestResponse)(nil),       // 30: granary.v1.SuggestResponse
+	(*ListFacetsResponse)(nil),    // 31: granary.v1.ListFacetsResponse
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
-	20, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	21, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
 	1,  // 2: granary.v1.GiveFeedbackRequest.feedback:type_name -> granary.v1.Feedback
 	1,  // 3: granary.v1.GiveFeedbackResponse.feedback:type_name -> granary.v1.Feedback
 	0,  // 4: granary.v1.ListFeedbackRequest.kind:type_name -> granary.v1.FeedbackKind
 	1,  // 5: granary.v1.ListFeedbackResponse.feedback:type_name -> granary.v1.Feedback
-	21, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	22, // 7: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
+	22, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	23, // 7: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
 	7,  // 8: granary.v1.SearchRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
 	13, // 9: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
-	23, // 10: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	16, // 11: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
+	24, // 10: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	17, // 11: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
 	12, // 12: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
 	10, // 13: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
 	8,  // 14: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
-	16, // 15: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	23, // 16: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	14, // 17: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	15, // 18: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	18, // 19: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	19, // 20: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	24, // 21: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	24, // 22: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	20, // 23: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
-	17, // 24: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	25, // 25: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	26, // 26: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 27: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 28: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	27, // 29: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
-	28, // 30: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
-	2,  // 31: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 32: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	9,  // 33: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	11, // 34: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	29, // 35: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
-	30, // 36: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
-	3,  // 37: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 38: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	33, // [33:39] is the sub-list for method output_type
-	27, // [27:33] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	17, // 15: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	24, // 16: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	15, // 17: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	16, // 18: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	19, // 19: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	20, // 20: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	25, // 21: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	25, // 22: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	14, // 23: granary.v1.Hit.sections:type_name -> granary.v1.Section
+	21, // 24: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
+	18, // 25: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	26, // 26: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	27, // 27: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,  // 28: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	6,  // 29: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	28, // 30: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	29, // 31: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	2,  // 32: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 33: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	9,  // 34: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	11, // 35: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	30, // 36: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	31, // 37: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	3,  // 38: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 39: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	34, // [34:40] is the sub-list for method output_type
+	28, // [28:34] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }
@@ -2038,14 +2144,14 @@ func file_granary_v1_search_proto_init() {
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_msgTypes[0].OneofWrappers = []any{}
 	file_granary_v1_search_proto_msgTypes[6].OneofWrappers = []any{}
-	file_granary_v1_search_proto_msgTypes[13].OneofWrappers = []any{}
+	file_granary_v1_search_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_search_proto_rawDesc), len(file_granary_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -45,6 +45,18 @@ class AccessService:
         """Revokes an API key permanently. Succeeds if the key does not exist."""
         await self._connection.call("granary.v1.AccessService/RevokeApiKey", request, Message, timeout)
 
+    async def create_public_key(self, request: v1.CreatePublicKeyRequest, *, timeout: float | None = None) -> v1.CreatePublicKeyResponse:
+        """Makes a knowledge base public, with a key that is meant to be published in a web page. The key
+        can do what a scoped token can, but finds only documents without an access rule. List and
+        revoke it like an API key. Deleting the knowledge base revokes it too. Errors: NOT_FOUND
+        (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID), RESOURCE_EXHAUSTED (TOO_MANY).
+        """
+        return await self._connection.call("granary.v1.AccessService/CreatePublicKey", request, v1.CreatePublicKeyResponse, timeout)
+
+    async def update_public_key(self, request: v1.UpdatePublicKeyRequest, *, timeout: float | None = None) -> v1.UpdatePublicKeyResponse:
+        """Changes the limits of a public key. Errors: NOT_FOUND (API_KEY_NOT_FOUND)."""
+        return await self._connection.call("granary.v1.AccessService/UpdatePublicKey", request, v1.UpdatePublicKeyResponse, timeout)
+
     async def create_scoped_token(self, request: v1.CreateScopedTokenRequest, *, timeout: float | None = None) -> v1.CreateScopedTokenResponse:
         """Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
         ask, give feedback and open the documents that it can find. The server stores nothing: the token
@@ -517,6 +529,12 @@ class KnowledgeBaseService:
         """Returns a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND)."""
         return await self._connection.call("granary.v1.KnowledgeBaseService/GetKnowledgeBase", request, v1.GetKnowledgeBaseResponse, timeout)
 
+    async def get_assistant(self, request: v1.GetAssistantRequest, *, timeout: float | None = None) -> v1.GetAssistantResponse:
+        """Returns what a chat shows before its first question. Errors: NOT_FOUND
+        (KNOWLEDGE_BASE_NOT_FOUND).
+        """
+        return await self._connection.call("granary.v1.KnowledgeBaseService/GetAssistant", request, v1.GetAssistantResponse, timeout)
+
     async def check_knowledge_base(self, request: v1.CheckKnowledgeBaseRequest, *, timeout: float | None = None) -> v1.CheckKnowledgeBaseResponse:
         """Checks the vectors in Qdrant against the knowledge base, and optionally repairs them.
         Errors: UNAVAILABLE (UNAVAILABLE) if Qdrant is unavailable.
@@ -593,9 +611,13 @@ class QualityService:
         """
         return await self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
 
+    async def list_frequent_queries(self, request: v1.ListFrequentQueriesRequest, *, timeout: float | None = None) -> v1.ListFrequentQueriesResponse:
+        """Lists up to 100 queries that were searched for in the last 30 days, most frequent first."""
+        return await self._connection.call("granary.v1.QualityService/ListFrequentQueries", request, v1.ListFrequentQueriesResponse, timeout)
+
     async def delete_unanswered_questions(self, request: v1.DeleteUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.DeleteUnansweredQuestionsResponse:
-        """Removes queries from the list of unanswered questions. Queries that are not on the list are
-        ignored.
+        """Removes queries from the lists of unanswered questions and of frequent queries. Unknown
+        queries are ignored.
         """
         return await self._connection.call("granary.v1.QualityService/DeleteUnansweredQuestions", request, v1.DeleteUnansweredQuestionsResponse, timeout)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime
 
-from .._message import Message
+from .._message import FieldMask, Message
 
 
 class AccessGrant(Message):
@@ -45,7 +45,8 @@ class WhoAmIResponse(Message):
     # The token says that its groups are incomplete, so every rule that denies a group hides its
     # documents from the caller.
     groups_incomplete: bool = False
-    # The server has an LLM, so AskService.Ask can generate answers.
+    # The server has an LLM, so AskService.Ask can generate answers. False for a public key
+    # without a chat budget.
     answers_configured: bool = False
 
 
@@ -67,6 +68,8 @@ class ApiKey(Message):
     calls_per_minute: int = 0
     # The key can create scoped tokens without the admin role.
     create_scoped_tokens: bool = False
+    # Set only for a public key.
+    public_key: PublicKey | None = None
 
 
 class CreateApiKeyRequest(Message):
@@ -131,6 +134,66 @@ class RevokeApiKeyRequest(Message):
     request_id: str = ""
 
 
+class PublicKey(Message):
+    """The text and the restrictions of a public key."""
+
+    # The key, for the widget or as "Authorization: Bearer ...". It is not a secret.
+    key: str = ""
+    # Id of the knowledge base.
+    knowledge_base: str = ""
+    # Documents that do not match appear not to exist.
+    filter: str = ""
+    limits: PublicKeyLimits | None = None
+
+
+class PublicKeyLimits(Message):
+    """The settings of a public key that can be changed. A visitor is a client address."""
+
+    # Web origins, as in TokenScope. The server's hosted page is always allowed. Default: any.
+    allowed_origins: list[str] = []
+    # The rate limit of each visitor. Default: 60.
+    calls_per_minute: int = 0
+    # The chat budget of all visitors together, per UTC day. Default: 0, which turns chat off.
+    answers_per_day: int = 0
+
+
+class CreatePublicKeyRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    display_name: str = ""
+    # A filter expression, as in TokenScope. It cannot be changed later.
+    filter: str = ""
+    limits: PublicKeyLimits | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class CreatePublicKeyResponse(Message):
+    """The response of the method with this name."""
+
+    api_key: ApiKey | None = None
+
+
+class UpdatePublicKeyRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: apiKeys/{id} or {id}.
+    name: str = ""
+    limits: PublicKeyLimits | None = None
+    # The limits to update: allowed_origins, calls_per_minute or answers_per_day.
+    update_mask: FieldMask | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class UpdatePublicKeyResponse(Message):
+    """The response of the method with this name."""
+
+    api_key: ApiKey | None = None
+
+
 class TokenScope(Message):
     """The end user of a scoped token, and the token's restrictions."""
 
@@ -146,6 +209,8 @@ class TokenScope(Message):
     # Web origins, such as https://app.example.com or https://*.example.com. If set, the Origin header
     # of each request must match one of them.
     allowed_origins: list[str] = []
+    # Lets the holder replace the assistant's instructions with AskRequest.instructions.
+    allow_instructions: bool = False
     # The token's rate limit. Default: 120.
     calls_per_minute: int = 0
     # Allows research mode in Ask, which uses several times the LLM tokens of a default answer.

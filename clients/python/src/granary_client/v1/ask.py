@@ -20,6 +20,8 @@ class AnswerOutcome(Enum):
     NOT_FOUND = "ANSWER_OUTCOME_NOT_FOUND"
     # The LLM generated text but cited no hit.
     UNCITED = "ANSWER_OUTCOME_UNCITED"
+    # The message only said thanks. Nothing was searched, and the LLM was not called.
+    COURTESY = "ANSWER_OUTCOME_COURTESY"
 
 
 class AskRequest(Message):
@@ -41,6 +43,12 @@ class AskRequest(Message):
     history: list[Turn] = []
     # Instructions for the style of the answer, such as its length or tone.
     style: str = ""
+    # Replaces the setting assistant.instructions for this answer. A scoped token needs
+    # allow_instructions. A public key cannot set it, and its style is ignored.
+    instructions: str = ""
+    # At the limit of concurrent answers, waits up to 5 minutes instead of 30 seconds, and sends
+    # messages with only queue_position meanwhile.
+    wait: bool = False
     # Maximum length of the answer, in tokens. It is capped at the server's limit, which is also the
     # default.
     max_tokens: int = 0
@@ -85,6 +93,8 @@ class AskResponse(Message):
     step: ResearchStep | None = None
     # With found only: the queries that were searched for.
     queries: list[str] = []
+    # Before found, if the request sets wait: the position in the queue, starting at 1.
+    queue_position: int = 0
     # With found only, if the request sets store: the id to send as previous_answer_id.
     answer_id: str = ""
 

@@ -47,6 +47,8 @@ class Config(Message):
     chunking: ChunkingConfig | None = None
     # How chunks are embedded.
     embedding: EmbeddingConfig | None = None
+    # How the chat assistant behaves.
+    assistant: AssistantConfig | None = None
     # How searches retrieve and rank chunks.
     retrieval: RetrievalConfig | None = None
 
@@ -66,6 +68,17 @@ class ChunkingConfig(Message):
     max_tokens: int | None = None
     # Overlap between consecutive chunks, in tokens. At most half of max_tokens.
     overlap_tokens: int | None = None
+
+
+class AssistantConfig(Message):
+    """Settings of the chat assistant. They are not part of SearchResponse.applied."""
+
+    # Instructions that the LLM gets with every question (a system prompt), such as its role and tone.
+    instructions: str | None = None
+    # The text that an empty chat shows.
+    greeting: str | None = None
+    # The questions that an empty chat offers, one per line.
+    starter_questions: str | None = None
 
 
 class EmbeddingConfig(Message):

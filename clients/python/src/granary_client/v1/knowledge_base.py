@@ -231,6 +231,24 @@ class ListKnowledgeBasesResponse(Message):
     next_page_token: str = ""
 
 
+class GetAssistantRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+
+
+class GetAssistantResponse(Message):
+    """The response of the method with this name."""
+
+    # The display name of the knowledge base.
+    display_name: str = ""
+    greeting: str = ""
+    starter_questions: list[str] = []
+    # The setting retrieval.research: whether research mode is the default.
+    research: bool = False
+
+
 class UpdateKnowledgeBaseRequest(Message):
     """The request of the method with this name."""
 

@@ -102,6 +102,29 @@ class ListUnansweredQuestionsResponse(Message):
     questions: list[UnansweredQuestion] = []
 
 
+class FrequentQuery(Message):
+    """A query and how often it was searched for. Queries are grouped as in UnansweredQuestion."""
+
+    # The query, truncated to 512 bytes.
+    query: str = ""
+    # Number of searches since the query entered the list.
+    searches: int = 0
+    last_time: datetime.datetime | None = None
+
+
+class ListFrequentQueriesRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+
+
+class ListFrequentQueriesResponse(Message):
+    """The response of the method with this name."""
+
+    queries: list[FrequentQuery] = []
+
+
 class DeleteUnansweredQuestionsRequest(Message):
     """The request of the method with this name."""
 

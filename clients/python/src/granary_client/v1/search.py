@@ -118,6 +118,10 @@ class SearchRequest(Message):
     # Marks a test search, which is excluded from the knowledge base's analytics and unanswered
     # questions.
     trial: bool = False
+    # For search boxes: all hits have their sections, and a last word that no document has is
+    # completed from titles, headings or the closest passages, which can cost a second vector
+    # operation. Completion is skipped with knowledge_bases or page_size.
+    as_you_type: bool = False
     # Searches only the documents that this user may see. Requires the permission to see all
     # documents, which admins have.
     as_user: EndUser | None = None
@@ -269,8 +273,24 @@ class Hit(Cited, Message):
     # those that follow it.
     before: list[Chunk] = []
     after: list[Chunk] = []
+    # The sections that text consists of, in order. Set for web pages whose headings have anchors, and
+    # with as_you_type.
+    sections: list[Section] = []
+    # The document has an access rule.
+    restricted: bool = False
     # The document's date: the metadata value that retrieval.date_key names, or else as in Document.
     document_time: datetime.datetime | None = None
+
+
+class Section(Message):
+    """A part of a hit's text, which ends where the next one starts. Offsets count bytes of Hit.text."""
+
+    # Where the heading starts.
+    start: int = 0
+    # Where the text below the heading starts. It equals start if the heading is in an earlier chunk.
+    body_start: int = 0
+    # The URL fragment of the nearest heading that has one, percent-encoded and without "#".
+    anchor: str = ""
 
 
 class ScoreParts(Message):

@@ -484,8 +484,10 @@ type Reader struct {
 	Digest []byte `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The reader may be in further groups.
 	GroupsIncomplete bool `protobuf:"varint,3,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The holder of a public key, who passes no rule. Such keys exist only from format 4 on.
+	IsPublic      bool `protobuf:"varint,200,opt,name=is_public,json=isPublic,proto3" json:"is_public,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reader) Reset() {
@@ -535,6 +537,13 @@ func (x *Reader) GetDigest() []byte {
 func (x *Reader) GetGroupsIncomplete() bool {
 	if x != nil {
 		return x.GroupsIncomplete
+	}
+	return false
+}
+
+func (x *Reader) GetIsPublic() bool {
+	if x != nil {
+		return x.IsPublic
 	}
 	return false
 }
@@ -2421,6 +2430,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_GetAnalytics
 	//	*KnowledgeBaseCall_ListUnanswered
 	//	*KnowledgeBaseCall_DeleteUnanswered
+	//	*KnowledgeBaseCall_ListFrequent
+	//	*KnowledgeBaseCall_GetAssistant
 	//	*KnowledgeBaseCall_ListTestQuestions
 	//	*KnowledgeBaseCall_SuggestTestQuestions
 	//	*KnowledgeBaseCall_SetTestQuestions
@@ -3101,6 +3112,24 @@ func (x *KnowledgeBaseCall) GetDeleteUnanswered() *v1.DeleteUnansweredQuestionsR
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetListFrequent() *v1.ListFrequentQueriesRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListFrequent); ok {
+			return x.ListFrequent
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetGetAssistant() *v1.GetAssistantRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_GetAssistant); ok {
+			return x.GetAssistant
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetListTestQuestions() *v1.ListTestQuestionsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_ListTestQuestions); ok {
@@ -3590,6 +3619,14 @@ type KnowledgeBaseCall_DeleteUnanswered struct {
 	DeleteUnanswered *v1.DeleteUnansweredQuestionsRequest `protobuf:"bytes,122,opt,name=delete_unanswered,json=deleteUnanswered,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_ListFrequent struct {
+	ListFrequent *v1.ListFrequentQueriesRequest `protobuf:"bytes,550,opt,name=list_frequent,json=listFrequent,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_GetAssistant struct {
+	GetAssistant *v1.GetAssistantRequest `protobuf:"bytes,551,opt,name=get_assistant,json=getAssistant,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_ListTestQuestions struct {
 	ListTestQuestions *v1.ListTestQuestionsRequest `protobuf:"bytes,123,opt,name=list_test_questions,json=listTestQuestions,proto3,oneof"`
 }
@@ -3819,6 +3856,10 @@ func (*KnowledgeBaseCall_GetAnalytics) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_ListUnanswered) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_DeleteUnanswered) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListFrequent) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_GetAssistant) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ListTestQuestions) isKnowledgeBaseCall_Operation() {}
 
@@ -4351,6 +4392,8 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_FeedbackList
 	//	*KnowledgeBaseReply_Analytics
 	//	*KnowledgeBaseReply_Unanswered
+	//	*KnowledgeBaseReply_Frequent
+	//	*KnowledgeBaseReply_Assistant
 	//	*KnowledgeBaseReply_TestQuestions
 	//	*KnowledgeBaseReply_TestRun
 	//	*KnowledgeBaseReply_TestRuns
@@ -4757,6 +4800,24 @@ func (x *KnowledgeBaseReply) GetUnanswered() *v1.ListUnansweredQuestionsResponse
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetFrequent() *v1.ListFrequentQueriesResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Frequent); ok {
+			return x.Frequent
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetAssistant() *Assistant {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Assistant); ok {
+			return x.Assistant
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetTestQuestions() *v1.ListTestQuestionsResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_TestQuestions); ok {
@@ -5079,6 +5140,14 @@ type KnowledgeBaseReply_Unanswered struct {
 	Unanswered *v1.ListUnansweredQuestionsResponse `protobuf:"bytes,121,opt,name=unanswered,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_Frequent struct {
+	Frequent *v1.ListFrequentQueriesResponse `protobuf:"bytes,550,opt,name=frequent,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Assistant struct {
+	Assistant *Assistant `protobuf:"bytes,551,opt,name=assistant,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_TestQuestions struct {
 	TestQuestions *v1.ListTestQuestionsResponse `protobuf:"bytes,122,opt,name=test_questions,json=testQuestions,proto3,oneof"`
 }
@@ -5224,6 +5293,10 @@ func (*KnowledgeBaseReply_FeedbackList) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Analytics) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Unanswered) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Frequent) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Assistant) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_TestQuestions) isKnowledgeBaseReply_Result() {}
 
@@ -5815,8 +5888,9 @@ type KeyRecord struct {
 	// Unset: never.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// 0: no limit of its own.
-	CallsPerMinute     int32 `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
-	CreateScopedTokens bool  `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	CallsPerMinute     int32         `protobuf:"varint,20,opt,name=calls_per_minute,json=callsPerMinute,proto3" json:"calls_per_minute,omitempty"`
+	CreateScopedTokens bool          `protobuf:"varint,21,opt,name=create_scoped_tokens,json=createScopedTokens,proto3" json:"create_scoped_tokens,omitempty"`
+	PublicKey          *v1.PublicKey `protobuf:"bytes,200,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -5891,6 +5965,13 @@ func (x *KeyRecord) GetCreateScopedTokens() bool {
 		return x.CreateScopedTokens
 	}
 	return false
+}
+
+func (x *KeyRecord) GetPublicKey() *v1.PublicKey {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
 }
 
 // Creates a tenant and its first admin key in one commit.
@@ -6015,6 +6096,111 @@ func (x *CreateKey) GetMac() []byte {
 	return nil
 }
 
+type CreatePublicKey struct {
+	state         protoimpl.MessageState     `protogen:"open.v1"`
+	Request       *v1.CreatePublicKeyRequest `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	Id            string                     `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreatePublicKey) Reset() {
+	*x = CreatePublicKey{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreatePublicKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreatePublicKey) ProtoMessage() {}
+
+func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
+func (*CreatePublicKey) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *CreatePublicKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// The effective settings of a knowledge base's assistant.
+type Assistant struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Shown         *v1.GetAssistantResponse `protobuf:"bytes,1,opt,name=shown,proto3" json:"shown,omitempty"`
+	Instructions  string                   `protobuf:"bytes,2,opt,name=instructions,proto3" json:"instructions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assistant) Reset() {
+	*x = Assistant{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assistant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assistant) ProtoMessage() {}
+
+func (x *Assistant) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
+func (*Assistant) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *Assistant) GetShown() *v1.GetAssistantResponse {
+	if x != nil {
+		return x.Shown
+	}
+	return nil
+}
+
+func (x *Assistant) GetInstructions() string {
+	if x != nil {
+		return x.Instructions
+	}
+	return ""
+}
+
 // Tells when keys were last used, in batches.
 type ReportKeyUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6025,7 +6211,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6037,7 +6223,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6050,7 +6236,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -6071,7 +6257,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6269,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6282,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -6131,7 +6317,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6143,7 +6329,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6156,7 +6342,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -6179,7 +6365,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6191,7 +6377,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6204,7 +6390,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -6252,7 +6438,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6450,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6463,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -6325,7 +6511,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6337,7 +6523,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6350,7 +6536,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -6453,7 +6639,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6465,7 +6651,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6478,7 +6664,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -6562,6 +6748,8 @@ type TenantCall struct {
 	//	*TenantCall_GetKey
 	//	*TenantCall_ListKeys
 	//	*TenantCall_RevokeKey
+	//	*TenantCall_CreatePublicKey
+	//	*TenantCall_UpdatePublicKey
 	//	*TenantCall_BindRole
 	//	*TenantCall_ChangeGroup
 	//	*TenantCall_DeleteGroup
@@ -6612,7 +6800,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +6812,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +6825,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -6766,6 +6954,24 @@ func (x *TenantCall) GetRevokeKey() *v1.RevokeApiKeyRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_RevokeKey); ok {
 			return x.RevokeKey
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetCreatePublicKey() *CreatePublicKey {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_CreatePublicKey); ok {
+			return x.CreatePublicKey
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetUpdatePublicKey() *v1.UpdatePublicKeyRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_UpdatePublicKey); ok {
+			return x.UpdatePublicKey
 		}
 	}
 	return nil
@@ -7214,6 +7420,14 @@ type TenantCall_RevokeKey struct {
 	RevokeKey *v1.RevokeApiKeyRequest `protobuf:"bytes,14,opt,name=revoke_key,json=revokeKey,proto3,oneof"`
 }
 
+type TenantCall_CreatePublicKey struct {
+	CreatePublicKey *CreatePublicKey `protobuf:"bytes,550,opt,name=create_public_key,json=createPublicKey,proto3,oneof"`
+}
+
+type TenantCall_UpdatePublicKey struct {
+	UpdatePublicKey *v1.UpdatePublicKeyRequest `protobuf:"bytes,551,opt,name=update_public_key,json=updatePublicKey,proto3,oneof"`
+}
+
 type TenantCall_BindRole struct {
 	BindRole *v1.RoleBinding `protobuf:"bytes,15,opt,name=bind_role,json=bindRole,proto3,oneof"`
 }
@@ -7414,6 +7628,10 @@ func (*TenantCall_ListKeys) isTenantCall_Operation() {}
 
 func (*TenantCall_RevokeKey) isTenantCall_Operation() {}
 
+func (*TenantCall_CreatePublicKey) isTenantCall_Operation() {}
+
+func (*TenantCall_UpdatePublicKey) isTenantCall_Operation() {}
+
 func (*TenantCall_BindRole) isTenantCall_Operation() {}
 
 func (*TenantCall_ChangeGroup) isTenantCall_Operation() {}
@@ -7513,7 +7731,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7525,7 +7743,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7538,7 +7756,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -7576,7 +7794,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7588,7 +7806,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7601,7 +7819,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -7656,7 +7874,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7668,7 +7886,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7681,7 +7899,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -7747,7 +7965,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7759,7 +7977,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7772,7 +7990,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -7812,7 +8030,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7824,7 +8042,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7837,7 +8055,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -7871,7 +8089,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7883,7 +8101,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7896,7 +8114,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -7915,7 +8133,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7927,7 +8145,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7940,7 +8158,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -7964,7 +8182,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7976,7 +8194,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7989,7 +8207,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -8016,7 +8234,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8028,7 +8246,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8041,7 +8259,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -8062,7 +8280,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8074,7 +8292,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8087,7 +8305,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -8114,7 +8332,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8126,7 +8344,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8139,7 +8357,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -8166,7 +8384,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8178,7 +8396,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8191,7 +8409,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -8214,7 +8432,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8226,7 +8444,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8239,7 +8457,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -8284,7 +8502,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8296,7 +8514,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8309,7 +8527,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -8353,7 +8571,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8365,7 +8583,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8378,7 +8596,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -8413,7 +8631,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8425,7 +8643,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8438,7 +8656,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -8491,7 +8709,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8503,7 +8721,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8516,7 +8734,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -8593,7 +8811,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8605,7 +8823,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8618,7 +8836,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -9065,7 +9283,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9077,7 +9295,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9090,7 +9308,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -9112,7 +9330,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9124,7 +9342,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9137,7 +9355,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -9175,7 +9393,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9187,7 +9405,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9200,7 +9418,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -9265,7 +9483,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9277,7 +9495,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9290,7 +9508,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -9332,7 +9550,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9344,7 +9562,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9357,7 +9575,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -9417,7 +9635,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9429,7 +9647,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9442,7 +9660,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -9522,7 +9740,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9534,7 +9752,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9547,7 +9765,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -9606,7 +9824,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9618,7 +9836,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9631,7 +9849,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -9694,13 +9912,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12%\n" +
 	"\x0eknowledge_base\x18\x03 \x01(\tR\rknowledgeBase\x12#\n" +
-	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"m\n" +
+	"\rall_documents\x18\x04 \x01(\bR\fallDocuments\"\x8b\x01\n" +
 	"\x06Reader\x12\x1e\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\tR\n" +
 	"principals\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12+\n" +
-	"\x11groups_incomplete\x18\x03 \x01(\bR\x10groupsIncomplete\"g\n" +
+	"\x11groups_incomplete\x18\x03 \x01(\bR\x10groupsIncomplete\x12\x1c\n" +
+	"\tis_public\x18\xc8\x01 \x01(\bR\bisPublic\"g\n" +
 	"\vChangeGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
@@ -9836,7 +10055,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xe84\n" +
+	"\x04Done\"\x816\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -9918,7 +10137,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rlist_feedback\x18= \x01(\v2\x1f.granary.v1.ListFeedbackRequestH\x00R\flistFeedback\x12F\n" +
 	"\rget_analytics\x18x \x01(\v2\x1f.granary.v1.GetAnalyticsRequestH\x00R\fgetAnalytics\x12U\n" +
 	"\x0flist_unanswered\x18y \x01(\v2*.granary.v1.ListUnansweredQuestionsRequestH\x00R\x0elistUnanswered\x12[\n" +
-	"\x11delete_unanswered\x18z \x01(\v2,.granary.v1.DeleteUnansweredQuestionsRequestH\x00R\x10deleteUnanswered\x12V\n" +
+	"\x11delete_unanswered\x18z \x01(\v2,.granary.v1.DeleteUnansweredQuestionsRequestH\x00R\x10deleteUnanswered\x12N\n" +
+	"\rlist_frequent\x18\xa6\x04 \x01(\v2&.granary.v1.ListFrequentQueriesRequestH\x00R\flistFrequent\x12G\n" +
+	"\rget_assistant\x18\xa7\x04 \x01(\v2\x1f.granary.v1.GetAssistantRequestH\x00R\fgetAssistant\x12V\n" +
 	"\x13list_test_questions\x18{ \x01(\v2$.granary.v1.ListTestQuestionsRequestH\x00R\x11listTestQuestions\x12_\n" +
 	"\x16suggest_test_questions\x18| \x01(\v2'.granary.v1.SuggestTestQuestionsRequestH\x00R\x14suggestTestQuestions\x12Q\n" +
 	"\x12set_test_questions\x18} \x01(\v2!.granary.node.v1.SetTestQuestionsH\x00R\x10setTestQuestions\x12\\\n" +
@@ -9979,7 +10200,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xce\x1d\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xd3\x1e\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -10026,7 +10247,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tanalytics\x18x \x01(\v2 .granary.v1.GetAnalyticsResponseH\x00R\tanalytics\x12M\n" +
 	"\n" +
 	"unanswered\x18y \x01(\v2+.granary.v1.ListUnansweredQuestionsResponseH\x00R\n" +
-	"unanswered\x12N\n" +
+	"unanswered\x12F\n" +
+	"\bfrequent\x18\xa6\x04 \x01(\v2'.granary.v1.ListFrequentQueriesResponseH\x00R\bfrequent\x12;\n" +
+	"\tassistant\x18\xa7\x04 \x01(\v2\x1a.granary.node.v1.AssistantH\x00R\tassistant\x12N\n" +
 	"\x0etest_questions\x18z \x01(\v2%.granary.v1.ListTestQuestionsResponseH\x00R\rtestQuestions\x120\n" +
 	"\btest_run\x18{ \x01(\v2\x13.granary.v1.TestRunH\x00R\atestRun\x12?\n" +
 	"\ttest_runs\x18| \x01(\v2 .granary.v1.ListTestRunsResponseH\x00R\btestRuns\x12>\n" +
@@ -10089,7 +10312,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\v2\x1a.granary.node.v1.KeyRecordR\x03key\x12\x1d\n" +
 	"\n" +
 	"has_groups\x182 \x01(\bR\thasGroups\x12/\n" +
-	"\x06reader\x183 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\"\xe0\x01\n" +
+	"\x06reader\x183 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\"\x97\x02\n" +
 	"\tKeyRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\fR\x03mac\x12\x18\n" +
@@ -10097,7 +10320,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vexpire_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12(\n" +
 	"\x10calls_per_minute\x18\x14 \x01(\x05R\x0ecallsPerMinute\x120\n" +
-	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\"z\n" +
+	"\x14create_scoped_tokens\x18\x15 \x01(\bR\x12createScopedTokens\x125\n" +
+	"\n" +
+	"public_key\x18\xc8\x01 \x01(\v2\x15.granary.v1.PublicKeyR\tpublicKey\"z\n" +
 	"\rOnboardTenant\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.granary.v1.CreateTenantRequestR\arequest\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x17\n" +
@@ -10105,7 +10330,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tCreateKey\x129\n" +
 	"\arequest\x18\x01 \x01(\v2\x1f.granary.v1.CreateApiKeyRequestR\arequest\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
-	"\x03mac\x18\x03 \x01(\fR\x03mac\";\n" +
+	"\x03mac\x18\x03 \x01(\fR\x03mac\"_\n" +
+	"\x0fCreatePublicKey\x12<\n" +
+	"\arequest\x18\x01 \x01(\v2\".granary.v1.CreatePublicKeyRequestR\arequest\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"g\n" +
+	"\tAssistant\x126\n" +
+	"\x05shown\x18\x01 \x01(\v2 .granary.v1.GetAssistantResponseR\x05shown\x12\"\n" +
+	"\finstructions\x18\x02 \x01(\tR\finstructions\";\n" +
 	"\fReportKeyUse\x12+\n" +
 	"\x04uses\x18\x01 \x03(\v2\x17.granary.node.v1.KeyUseR\x04uses\"g\n" +
 	"\x06KeyUse\x12\x15\n" +
@@ -10152,7 +10383,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xe0\x1f\n" +
+	"retryAfter\"\x84!\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -10174,7 +10405,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\aget_key\x18\f \x01(\v2\x1c.granary.v1.GetApiKeyRequestH\x00R\x06getKey\x12=\n" +
 	"\tlist_keys\x18\r \x01(\v2\x1e.granary.v1.ListApiKeysRequestH\x00R\blistKeys\x12@\n" +
 	"\n" +
-	"revoke_key\x18\x0e \x01(\v2\x1f.granary.v1.RevokeApiKeyRequestH\x00R\trevokeKey\x126\n" +
+	"revoke_key\x18\x0e \x01(\v2\x1f.granary.v1.RevokeApiKeyRequestH\x00R\trevokeKey\x12O\n" +
+	"\x11create_public_key\x18\xa6\x04 \x01(\v2 .granary.node.v1.CreatePublicKeyH\x00R\x0fcreatePublicKey\x12Q\n" +
+	"\x11update_public_key\x18\xa7\x04 \x01(\v2\".granary.v1.UpdatePublicKeyRequestH\x00R\x0fupdatePublicKey\x126\n" +
 	"\tbind_role\x18\x0f \x01(\v2\x17.granary.v1.RoleBindingH\x00R\bbindRole\x12B\n" +
 	"\fchange_group\x18\xe6\x01 \x01(\v2\x1c.granary.node.v1.ChangeGroupH\x00R\vchangeGroup\x12D\n" +
 	"\fdelete_group\x18\xe7\x01 \x01(\v2\x1e.granary.v1.DeleteGroupRequestH\x00R\vdeleteGroup\x12A\n" +
@@ -10419,7 +10652,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -10474,544 +10707,562 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*KeyRecord)(nil),                           // 50: granary.node.v1.KeyRecord
 	(*OnboardTenant)(nil),                       // 51: granary.node.v1.OnboardTenant
 	(*CreateKey)(nil),                           // 52: granary.node.v1.CreateKey
-	(*ReportKeyUse)(nil),                        // 53: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 54: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 55: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 56: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 57: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 58: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 59: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 60: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 61: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 62: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 63: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 64: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 65: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 66: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 67: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 68: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 69: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 70: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 71: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 72: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 73: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 74: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 75: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 76: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 77: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 78: granary.node.v1.TenantReply
-	(*ChargeLlmTokens)(nil),                     // 79: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 80: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 81: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 82: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 83: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 84: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 85: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 86: granary.node.v1.SearchPageToken
-	nil,                                         // 87: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 88: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 89: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 90: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 91: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 92: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 93: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 94: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 95: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 96: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 97: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 98: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 99: granary.v1.Document
-	(*v1.Event)(nil),                            // 100: granary.v1.Event
-	(*v1.Progress)(nil),                         // 101: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 102: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 103: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 104: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 105: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 106: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 107: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 108: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 109: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 110: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 111: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 112: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 113: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 114: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 115: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 116: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 117: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 118: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 119: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 120: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 121: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 122: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 123: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 124: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 125: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 126: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 127: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 128: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 129: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 130: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 131: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 132: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 133: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 134: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 135: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 136: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 137: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 138: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 139: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 140: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 141: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 142: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 143: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 144: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 145: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 146: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 147: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 148: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 149: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 150: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 151: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 152: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 153: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 154: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 155: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 156: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 157: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 158: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 159: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 160: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 161: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 162: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 163: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 164: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 165: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 166: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 167: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 168: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 169: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 170: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 171: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 172: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 173: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 174: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 175: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 176: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 177: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 178: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 179: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 180: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 181: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 182: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 183: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 184: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 185: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 186: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 187: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 188: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 189: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 190: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 191: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 192: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 193: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 194: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 195: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 196: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 197: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 198: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 199: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 200: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 201: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 202: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 203: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 204: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 205: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 206: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 207: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 208: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 209: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 210: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 211: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 212: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 213: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 214: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 215: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 216: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 217: granary.v1.Webhook
-	(*v1.CreateTenantRequest)(nil),              // 218: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 219: granary.v1.CreateApiKeyRequest
-	(*v1.GetTenantRequest)(nil),                 // 220: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 221: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 222: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 223: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 224: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 225: granary.v1.RevokeApiKeyRequest
-	(*v1.RoleBinding)(nil),                      // 226: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 227: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 228: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 229: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 230: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 231: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 232: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 233: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 234: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 235: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 236: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 237: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 238: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 239: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 240: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 241: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 242: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 243: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 244: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 245: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 246: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 247: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 248: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 249: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 250: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 251: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 252: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 253: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 254: granary.v1.File
-	(*v1.Tenant)(nil),                           // 255: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 256: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 257: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 258: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 259: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 260: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 261: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 262: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 263: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 264: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 265: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 266: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 267: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 268: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 269: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 270: granary.v1.ListWebhookDeliveriesResponse
+	(*CreatePublicKey)(nil),                     // 53: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 54: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 55: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 56: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 57: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 58: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 59: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 60: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 61: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 62: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 63: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 64: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 65: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 66: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 67: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 68: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 69: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 70: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 71: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 72: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 73: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 74: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 75: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 76: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 77: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 78: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 79: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 80: granary.node.v1.TenantReply
+	(*ChargeLlmTokens)(nil),                     // 81: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 82: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 83: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 84: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 85: granary.node.v1.CorpusStatistics
+	(*SearchSurvey)(nil),                        // 86: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 87: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 88: granary.node.v1.SearchPageToken
+	nil,                                         // 89: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 90: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 91: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 92: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 93: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 94: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 95: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 96: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 97: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 98: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 99: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 100: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 101: granary.v1.Document
+	(*v1.Event)(nil),                            // 102: granary.v1.Event
+	(*v1.Progress)(nil),                         // 103: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 104: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 105: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 106: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 107: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 108: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 109: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 110: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 111: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 112: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 113: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 114: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 115: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 116: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 117: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 118: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 119: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 120: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 121: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 122: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 123: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 124: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 125: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 126: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 127: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 128: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 129: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 130: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 131: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 132: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 133: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 134: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 135: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 136: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 137: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 138: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 139: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 140: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 141: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 142: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 143: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 144: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 145: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 146: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 147: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 148: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 149: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 150: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 151: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 152: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 153: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 154: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 155: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 156: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 157: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 158: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 159: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 160: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 161: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 162: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 163: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 164: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 165: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 166: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 167: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 168: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 169: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 170: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 171: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 172: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 173: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 174: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 175: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 176: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 177: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 178: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 179: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 180: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 181: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 182: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 183: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 184: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 185: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 186: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 187: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 188: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 189: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 190: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 191: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 192: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 193: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 194: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 195: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 196: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 197: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 198: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 199: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 200: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 201: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 202: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 203: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 204: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 205: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 206: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 207: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 208: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 209: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 210: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 211: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 212: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 213: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 214: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 215: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 216: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 217: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 218: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 219: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 220: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 221: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 222: granary.v1.Webhook
+	(*v1.PublicKey)(nil),                        // 223: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 224: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 225: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 226: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 227: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 228: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 229: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 230: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 231: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 232: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 233: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 234: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 235: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 236: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 237: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 238: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 239: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 240: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 241: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 242: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 243: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 244: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 245: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 246: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 247: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 248: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 249: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 250: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 251: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 252: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 253: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 254: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 255: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 256: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 257: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 258: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 259: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 260: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 261: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 262: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 263: granary.v1.File
+	(*v1.Tenant)(nil),                           // 264: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 265: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 266: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 267: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 268: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 269: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 270: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 271: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 272: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 273: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 274: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 275: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 276: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 277: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 278: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 279: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	94,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	96,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	95,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	96,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	87,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	97,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	98,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	89,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	94,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	97,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	96,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	99,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	12,  // 13: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	98,  // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	100, // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	12,  // 15: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	99,  // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	97,  // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	101, // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	99,  // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 18: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	94,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	96,  // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	100, // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	101, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	88,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	102, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	96,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	98,  // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	102, // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	103, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	90,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	104, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	27,  // 25: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	97,  // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	99,  // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 27: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	99,  // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	103, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	104, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	105, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	106, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	107, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	101, // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	105, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	106, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	107, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	108, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	109, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 34: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	80,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	81,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	103, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	108, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	109, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	110, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	82,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	83,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	105, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	110, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	111, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	112, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	12,  // 41: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	111, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	112, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	113, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	114, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	115, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	116, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	117, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	118, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	119, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	120, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	121, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	113, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	114, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	115, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	116, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	117, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	118, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	119, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	120, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	121, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	122, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	123, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	35,  // 53: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	122, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	123, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	124, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	125, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	126, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	124, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	125, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	126, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	127, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	128, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	7,   // 59: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	21,  // 60: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	24,  // 61: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
 	42,  // 62: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
 	25,  // 63: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	28,  // 64: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	68,  // 65: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	69,  // 66: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	72,  // 67: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	70,  // 65: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	71,  // 66: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	74,  // 67: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	29,  // 68: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	23,  // 69: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	127, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	128, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	129, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	130, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	131, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	132, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	133, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	134, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	135, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	136, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	137, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	129, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	130, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	131, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	132, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	133, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	134, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	135, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	136, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	137, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	138, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	139, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	17,  // 81: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	138, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	139, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	140, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	141, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	142, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	143, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	144, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	145, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	146, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	140, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	141, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	142, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	143, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	144, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	145, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	146, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	147, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	148, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	18,  // 91: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	147, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	148, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	149, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	150, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	151, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	149, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	150, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	151, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	152, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	153, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	30,  // 97: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	152, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	153, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	154, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	155, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	156, // 102: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	157, // 103: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	31,  // 104: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	158, // 105: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	32,  // 106: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	159, // 107: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	160, // 108: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	37,  // 109: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	39,  // 110: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	161, // 111: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	162, // 112: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	163, // 113: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	20,  // 114: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	164, // 115: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	165, // 116: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	166, // 117: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	167, // 118: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	168, // 119: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 120: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	14,  // 121: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	169, // 122: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	170, // 123: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	16,  // 124: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	171, // 125: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	172, // 126: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	173, // 127: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	1,   // 128: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	84,  // 129: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	85,  // 130: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	9,   // 131: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	102, // 132: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	19,  // 133: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	99,  // 134: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	174, // 135: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	175, // 136: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	176, // 137: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	36,  // 138: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	177, // 139: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	178, // 140: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	179, // 141: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	180, // 142: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	181, // 143: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	182, // 144: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	183, // 145: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 146: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	22,  // 147: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	33,  // 148: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	184, // 149: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	185, // 150: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	186, // 151: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	187, // 152: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	188, // 153: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	189, // 154: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	190, // 155: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	191, // 156: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	192, // 157: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	193, // 158: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	194, // 159: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	195, // 160: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	196, // 161: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	104, // 162: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	197, // 163: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	198, // 164: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	199, // 165: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	200, // 166: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	107, // 167: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	201, // 168: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	26,  // 169: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	74,  // 170: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	70,  // 171: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	38,  // 172: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	40,  // 173: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	202, // 174: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	203, // 175: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	204, // 176: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	205, // 177: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	206, // 178: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	207, // 179: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	208, // 180: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	15,  // 181: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	209, // 182: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	210, // 183: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	211, // 184: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	212, // 185: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	213, // 186: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	214, // 187: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	43,  // 188: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	215, // 189: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	216, // 190: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	217, // 191: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	214, // 192: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 193: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	96,  // 194: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	50,  // 195: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 196: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	96,  // 197: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	218, // 198: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	219, // 199: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	54,  // 200: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	96,  // 201: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	96,  // 202: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	94,  // 203: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	94,  // 204: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 205: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	220, // 206: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	221, // 207: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	55,  // 208: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	56,  // 209: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	57,  // 210: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	222, // 211: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	24,  // 212: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	48,  // 213: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	53,  // 214: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	52,  // 215: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	223, // 216: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	224, // 217: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	225, // 218: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	226, // 219: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 220: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	227, // 221: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	228, // 222: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	229, // 223: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	230, // 224: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	231, // 225: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	232, // 226: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	233, // 227: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	234, // 228: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	235, // 229: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	218, // 230: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	236, // 231: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	237, // 232: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	238, // 233: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	239, // 234: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	240, // 235: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	241, // 236: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	51,  // 237: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	242, // 238: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	58,  // 239: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	243, // 240: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	63,  // 241: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	76,  // 242: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	244, // 243: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	67,  // 244: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	62,  // 245: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	75,  // 246: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	73,  // 247: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	79,  // 248: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	65,  // 249: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	61,  // 250: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	245, // 251: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	45,  // 252: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	246, // 253: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	247, // 254: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	248, // 255: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	249, // 256: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	46,  // 257: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	250, // 258: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	251, // 259: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	252, // 260: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	44,  // 261: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	253, // 262: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 263: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	254, // 264: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	212, // 265: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	234, // 266: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	226, // 267: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 268: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	96,  // 269: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	104, // 270: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	71,  // 271: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	71,  // 272: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	96,  // 273: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	94,  // 274: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 275: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	255, // 276: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	42,  // 277: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	256, // 278: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	33,  // 279: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	49,  // 280: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	257, // 281: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	258, // 282: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	259, // 283: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	260, // 284: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	261, // 285: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	262, // 286: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	234, // 287: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	263, // 288: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	264, // 289: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	59,  // 290: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	265, // 291: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	266, // 292: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	64,  // 293: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	77,  // 294: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	267, // 295: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	66,  // 296: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	47,  // 297: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	268, // 298: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	269, // 299: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	270, // 300: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	0,   // 301: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	83,  // 302: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	82,  // 303: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	89,  // 304: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	83,  // 305: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	90,  // 306: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	80,  // 307: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	91,  // 308: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	92,  // 309: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	96,  // 310: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	93,  // 311: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	99,  // 312: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	313, // [313:313] is the sub-list for method output_type
-	313, // [313:313] is the sub-list for method input_type
-	313, // [313:313] is the sub-list for extension type_name
-	313, // [313:313] is the sub-list for extension extendee
-	0,   // [0:313] is the sub-list for field type_name
+	154, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	155, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	156, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	157, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	158, // 102: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	159, // 103: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	160, // 104: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	161, // 105: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	31,  // 106: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	162, // 107: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	32,  // 108: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	163, // 109: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	164, // 110: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	37,  // 111: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	39,  // 112: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	165, // 113: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	166, // 114: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	167, // 115: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	20,  // 116: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	168, // 117: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	169, // 118: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	170, // 119: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	171, // 120: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	172, // 121: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 122: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	14,  // 123: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	173, // 124: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	174, // 125: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	16,  // 126: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	175, // 127: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	176, // 128: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	177, // 129: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	1,   // 130: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	86,  // 131: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	87,  // 132: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	9,   // 133: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	104, // 134: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	19,  // 135: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	101, // 136: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	178, // 137: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	179, // 138: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	180, // 139: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	36,  // 140: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	181, // 141: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	182, // 142: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	183, // 143: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	184, // 144: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	185, // 145: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	186, // 146: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	187, // 147: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 148: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	22,  // 149: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	33,  // 150: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	188, // 151: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	189, // 152: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	190, // 153: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	191, // 154: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	192, // 155: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	193, // 156: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	194, // 157: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	195, // 158: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	196, // 159: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	197, // 160: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	198, // 161: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	199, // 162: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	200, // 163: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	106, // 164: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	201, // 165: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	202, // 166: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	203, // 167: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	204, // 168: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	54,  // 169: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	205, // 170: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	109, // 171: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	206, // 172: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	26,  // 173: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	76,  // 174: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	72,  // 175: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	38,  // 176: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	40,  // 177: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	207, // 178: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	208, // 179: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	209, // 180: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	210, // 181: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	211, // 182: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	212, // 183: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	213, // 184: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	15,  // 185: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	214, // 186: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	215, // 187: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	216, // 188: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	217, // 189: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	218, // 190: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	219, // 191: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	43,  // 192: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	220, // 193: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	221, // 194: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	222, // 195: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	219, // 196: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 197: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	98,  // 198: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	50,  // 199: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 200: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	98,  // 201: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	223, // 202: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	224, // 203: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	225, // 204: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	226, // 205: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	227, // 206: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	56,  // 207: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	98,  // 208: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	98,  // 209: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	96,  // 210: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	96,  // 211: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 212: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	228, // 213: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	229, // 214: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	57,  // 215: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	58,  // 216: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	59,  // 217: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	230, // 218: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	24,  // 219: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	48,  // 220: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	55,  // 221: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	52,  // 222: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	231, // 223: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	232, // 224: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	233, // 225: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	53,  // 226: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	234, // 227: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	235, // 228: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 229: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	236, // 230: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	237, // 231: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	238, // 232: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	239, // 233: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	240, // 234: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	241, // 235: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	242, // 236: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	243, // 237: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	244, // 238: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	224, // 239: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	245, // 240: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	246, // 241: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	247, // 242: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	248, // 243: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	249, // 244: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	250, // 245: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	51,  // 246: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	251, // 247: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	60,  // 248: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	252, // 249: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	65,  // 250: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	78,  // 251: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	253, // 252: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	69,  // 253: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	64,  // 254: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	77,  // 255: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	75,  // 256: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	81,  // 257: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	67,  // 258: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	63,  // 259: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	254, // 260: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	45,  // 261: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	255, // 262: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	256, // 263: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	257, // 264: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	258, // 265: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	46,  // 266: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	259, // 267: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	260, // 268: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	261, // 269: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	44,  // 270: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	262, // 271: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 272: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	263, // 273: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	217, // 274: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	243, // 275: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	235, // 276: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 277: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	98,  // 278: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	106, // 279: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	73,  // 280: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	73,  // 281: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	98,  // 282: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	96,  // 283: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 284: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	264, // 285: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	42,  // 286: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	265, // 287: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	33,  // 288: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	49,  // 289: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	266, // 290: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	267, // 291: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	268, // 292: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	269, // 293: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	270, // 294: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	271, // 295: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	243, // 296: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	272, // 297: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	273, // 298: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	61,  // 299: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	274, // 300: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	275, // 301: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	66,  // 302: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	79,  // 303: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	276, // 304: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	68,  // 305: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	47,  // 306: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	277, // 307: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	278, // 308: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	279, // 309: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	0,   // 310: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	85,  // 311: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	84,  // 312: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	91,  // 313: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	85,  // 314: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	92,  // 315: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	82,  // 316: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	93,  // 317: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	94,  // 318: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	98,  // 319: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	95,  // 320: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	101, // 321: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	322, // [322:322] is the sub-list for method output_type
+	322, // [322:322] is the sub-list for method input_type
+	322, // [322:322] is the sub-list for extension type_name
+	322, // [322:322] is the sub-list for extension extendee
+	0,   // [0:322] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -11086,6 +11337,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_GetAnalytics)(nil),
 		(*KnowledgeBaseCall_ListUnanswered)(nil),
 		(*KnowledgeBaseCall_DeleteUnanswered)(nil),
+		(*KnowledgeBaseCall_ListFrequent)(nil),
+		(*KnowledgeBaseCall_GetAssistant)(nil),
 		(*KnowledgeBaseCall_ListTestQuestions)(nil),
 		(*KnowledgeBaseCall_SuggestTestQuestions)(nil),
 		(*KnowledgeBaseCall_SetTestQuestions)(nil),
@@ -11148,6 +11401,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_FeedbackList)(nil),
 		(*KnowledgeBaseReply_Analytics)(nil),
 		(*KnowledgeBaseReply_Unanswered)(nil),
+		(*KnowledgeBaseReply_Frequent)(nil),
+		(*KnowledgeBaseReply_Assistant)(nil),
 		(*KnowledgeBaseReply_TestQuestions)(nil),
 		(*KnowledgeBaseReply_TestRun)(nil),
 		(*KnowledgeBaseReply_TestRuns)(nil),
@@ -11168,7 +11423,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[59].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[61].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -11182,6 +11437,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_GetKey)(nil),
 		(*TenantCall_ListKeys)(nil),
 		(*TenantCall_RevokeKey)(nil),
+		(*TenantCall_CreatePublicKey)(nil),
+		(*TenantCall_UpdatePublicKey)(nil),
 		(*TenantCall_BindRole)(nil),
 		(*TenantCall_ChangeGroup)(nil),
 		(*TenantCall_DeleteGroup)(nil),
@@ -11226,7 +11483,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[77].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[79].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -11262,7 +11519,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   93,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,6 +35,12 @@ const (
 	AccessServiceListApiKeysProcedure = "/granary.v1.AccessService/ListApiKeys"
 	// AccessServiceRevokeApiKeyProcedure is the procedure name of the AccessService's RevokeApiKey RPC.
 	AccessServiceRevokeApiKeyProcedure = "/granary.v1.AccessService/RevokeApiKey"
+	// AccessServiceCreatePublicKeyProcedure is the procedure name of the AccessService's
+	// CreatePublicKey RPC.
+	AccessServiceCreatePublicKeyProcedure = "/granary.v1.AccessService/CreatePublicKey"
+	// AccessServiceUpdatePublicKeyProcedure is the procedure name of the AccessService's
+	// UpdatePublicKey RPC.
+	AccessServiceUpdatePublicKeyProcedure = "/granary.v1.AccessService/UpdatePublicKey"
 	// AccessServiceCreateScopedTokenProcedure is the procedure name of the AccessService's
 	// CreateScopedToken RPC.
 	AccessServiceCreateScopedTokenProcedure = "/granary.v1.AccessService/CreateScopedToken"
@@ -100,6 +106,21 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_access_proto.Services().ByName("AccessService").Methods().ByName("RevokeApiKey"),
 			Procedure:        AccessServiceRevokeApiKeyProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	accessServiceCreatePublicKeySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_access_proto.Services().ByName("AccessService").Methods().ByName("CreatePublicKey"),
+			Procedure:  AccessServiceCreatePublicKeyProcedure,
+		}
+	})
+	accessServiceUpdatePublicKeySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_access_proto.Services().ByName("AccessService").Methods().ByName("UpdatePublicKey"),
+			Procedure:        AccessServiceUpdatePublicKeyProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
@@ -193,6 +214,13 @@ type AccessServiceClient interface {
 	ListApiKeys(context.Context, *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error)
 	// Revokes an API key permanently. Succeeds if the key does not exist.
 	RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error)
+	// Makes a knowledge base public, with a key that is meant to be published in a web page. The key
+	// can do what a scoped token can, but finds only documents without an access rule. List and
+	// revoke it like an API key. Deleting the knowledge base revokes it too. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID), RESOURCE_EXHAUSTED (TOO_MANY).
+	CreatePublicKey(context.Context, *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error)
+	// Changes the limits of a public key. Errors: NOT_FOUND (API_KEY_NOT_FOUND).
+	UpdatePublicKey(context.Context, *v1.UpdatePublicKeyRequest) (*v1.UpdatePublicKeyResponse, error)
 	// Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
 	// ask, give feedback and open the documents that it can find. The server stores nothing: the token
 	// ends when it expires or when the caller's API key is revoked. The caller must be an admin of
@@ -245,6 +273,13 @@ type AccessServiceHandler interface {
 	ListApiKeys(context.Context, *v1.ListApiKeysRequest) (*v1.ListApiKeysResponse, error)
 	// Revokes an API key permanently. Succeeds if the key does not exist.
 	RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error)
+	// Makes a knowledge base public, with a key that is meant to be published in a web page. The key
+	// can do what a scoped token can, but finds only documents without an access rule. List and
+	// revoke it like an API key. Deleting the knowledge base revokes it too. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID), RESOURCE_EXHAUSTED (TOO_MANY).
+	CreatePublicKey(context.Context, *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error)
+	// Changes the limits of a public key. Errors: NOT_FOUND (API_KEY_NOT_FOUND).
+	UpdatePublicKey(context.Context, *v1.UpdatePublicKeyRequest) (*v1.UpdatePublicKeyResponse, error)
 	// Creates a short-lived token for one end user, which is safe to send to a browser. It can search,
 	// ask, give feedback and open the documents that it can find. The server stores nothing: the token
 	// ends when it expires or when the caller's API key is revoked. The caller must be an admin of
@@ -284,6 +319,8 @@ func RegisterAccessServiceHandler(server *connect.Server, svc AccessServiceHandl
 		connect.Method{Spec: accessServiceGetApiKeySpec(), Handler: adapter.getApiKey},
 		connect.Method{Spec: accessServiceListApiKeysSpec(), Handler: adapter.listApiKeys},
 		connect.Method{Spec: accessServiceRevokeApiKeySpec(), Handler: adapter.revokeApiKey},
+		connect.Method{Spec: accessServiceCreatePublicKeySpec(), Handler: adapter.createPublicKey},
+		connect.Method{Spec: accessServiceUpdatePublicKeySpec(), Handler: adapter.updatePublicKey},
 		connect.Method{Spec: accessServiceCreateScopedTokenSpec(), Handler: adapter.createScopedToken},
 		connect.Method{Spec: accessServiceSetRoleBindingSpec(), Handler: adapter.setRoleBinding},
 		connect.Method{Spec: accessServiceRemoveRoleBindingSpec(), Handler: adapter.removeRoleBinding},
@@ -317,6 +354,14 @@ func (UnimplementedAccessServiceHandler) ListApiKeys(context.Context, *v1.ListAp
 
 func (UnimplementedAccessServiceHandler) RevokeApiKey(context.Context, *v1.RevokeApiKeyRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessService.RevokeApiKey is not implemented")
+}
+
+func (UnimplementedAccessServiceHandler) CreatePublicKey(context.Context, *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessService.CreatePublicKey is not implemented")
+}
+
+func (UnimplementedAccessServiceHandler) UpdatePublicKey(context.Context, *v1.UpdatePublicKeyRequest) (*v1.UpdatePublicKeyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.AccessService.UpdatePublicKey is not implemented")
 }
 
 func (UnimplementedAccessServiceHandler) CreateScopedToken(context.Context, *v1.CreateScopedTokenRequest) (*v1.CreateScopedTokenResponse, error) {
@@ -394,6 +439,22 @@ func (c *accessServiceClient) ListApiKeys(ctx context.Context, req *v1.ListApiKe
 func (c *accessServiceClient) RevokeApiKey(ctx context.Context, req *v1.RevokeApiKeyRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, accessServiceRevokeApiKeySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *accessServiceClient) CreatePublicKey(ctx context.Context, req *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error) {
+	var res v1.CreatePublicKeyResponse
+	if err := c.client.CallUnary(ctx, accessServiceCreatePublicKeySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *accessServiceClient) UpdatePublicKey(ctx context.Context, req *v1.UpdatePublicKeyRequest) (*v1.UpdatePublicKeyResponse, error) {
+	var res v1.UpdatePublicKeyResponse
+	if err := c.client.CallUnary(ctx, accessServiceUpdatePublicKeySpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -527,6 +588,30 @@ func (h accessServiceHandler) revokeApiKey(ctx context.Context, _ connect.Spec, 
 		return err
 	}
 	res, err := h.svc.RevokeApiKey(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h accessServiceHandler) createPublicKey(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CreatePublicKeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CreatePublicKey(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h accessServiceHandler) updatePublicKey(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UpdatePublicKeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.UpdatePublicKey(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,9 @@ const (
 	// KnowledgeBaseServiceGetKnowledgeBaseProcedure is the procedure name of the KnowledgeBaseService's
 	// GetKnowledgeBase RPC.
 	KnowledgeBaseServiceGetKnowledgeBaseProcedure = "/granary.v1.KnowledgeBaseService/GetKnowledgeBase"
+	// KnowledgeBaseServiceGetAssistantProcedure is the procedure name of the KnowledgeBaseService's
+	// GetAssistant RPC.
+	KnowledgeBaseServiceGetAssistantProcedure = "/granary.v1.KnowledgeBaseService/GetAssistant"
 	// KnowledgeBaseServiceCheckKnowledgeBaseProcedure is the procedure name of the
 	// KnowledgeBaseService's CheckKnowledgeBase RPC.
 	KnowledgeBaseServiceCheckKnowledgeBaseProcedure = "/granary.v1.KnowledgeBaseService/CheckKnowledgeBase"
@@ -77,6 +80,14 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_knowledge_base_proto.Services().ByName("KnowledgeBaseService").Methods().ByName("GetKnowledgeBase"),
 			Procedure:        KnowledgeBaseServiceGetKnowledgeBaseProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	knowledgeBaseServiceGetAssistantSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_knowledge_base_proto.Services().ByName("KnowledgeBaseService").Methods().ByName("GetAssistant"),
+			Procedure:        KnowledgeBaseServiceGetAssistantProcedure,
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
@@ -169,6 +180,9 @@ type KnowledgeBaseServiceClient interface {
 	CreateKnowledgeBase(context.Context, *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error)
 	// Returns a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
 	GetKnowledgeBase(context.Context, *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error)
+	// Returns what a chat shows before its first question. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND).
+	GetAssistant(context.Context, *v1.GetAssistantRequest) (*v1.GetAssistantResponse, error)
 	// Checks the vectors in Qdrant against the knowledge base, and optionally repairs them.
 	// Errors: UNAVAILABLE (UNAVAILABLE) if Qdrant is unavailable.
 	CheckKnowledgeBase(context.Context, *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error)
@@ -216,6 +230,9 @@ type KnowledgeBaseServiceHandler interface {
 	CreateKnowledgeBase(context.Context, *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error)
 	// Returns a knowledge base. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
 	GetKnowledgeBase(context.Context, *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error)
+	// Returns what a chat shows before its first question. Errors: NOT_FOUND
+	// (KNOWLEDGE_BASE_NOT_FOUND).
+	GetAssistant(context.Context, *v1.GetAssistantRequest) (*v1.GetAssistantResponse, error)
 	// Checks the vectors in Qdrant against the knowledge base, and optionally repairs them.
 	// Errors: UNAVAILABLE (UNAVAILABLE) if Qdrant is unavailable.
 	CheckKnowledgeBase(context.Context, *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error)
@@ -257,6 +274,7 @@ func RegisterKnowledgeBaseServiceHandler(server *connect.Server, svc KnowledgeBa
 	server.Register(
 		connect.Method{Spec: knowledgeBaseServiceCreateKnowledgeBaseSpec(), Handler: adapter.createKnowledgeBase},
 		connect.Method{Spec: knowledgeBaseServiceGetKnowledgeBaseSpec(), Handler: adapter.getKnowledgeBase},
+		connect.Method{Spec: knowledgeBaseServiceGetAssistantSpec(), Handler: adapter.getAssistant},
 		connect.Method{Spec: knowledgeBaseServiceCheckKnowledgeBaseSpec(), Handler: adapter.checkKnowledgeBase},
 		connect.Method{Spec: knowledgeBaseServiceListKnowledgeBasesSpec(), Handler: adapter.listKnowledgeBases},
 		connect.Method{Spec: knowledgeBaseServiceUpdateKnowledgeBaseSpec(), Handler: adapter.updateKnowledgeBase},
@@ -279,6 +297,10 @@ func (UnimplementedKnowledgeBaseServiceHandler) CreateKnowledgeBase(context.Cont
 
 func (UnimplementedKnowledgeBaseServiceHandler) GetKnowledgeBase(context.Context, *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.KnowledgeBaseService.GetKnowledgeBase is not implemented")
+}
+
+func (UnimplementedKnowledgeBaseServiceHandler) GetAssistant(context.Context, *v1.GetAssistantRequest) (*v1.GetAssistantResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.KnowledgeBaseService.GetAssistant is not implemented")
 }
 
 func (UnimplementedKnowledgeBaseServiceHandler) CheckKnowledgeBase(context.Context, *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error) {
@@ -336,6 +358,14 @@ func (c *knowledgeBaseServiceClient) CreateKnowledgeBase(ctx context.Context, re
 func (c *knowledgeBaseServiceClient) GetKnowledgeBase(ctx context.Context, req *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error) {
 	var res v1.GetKnowledgeBaseResponse
 	if err := c.client.CallUnary(ctx, knowledgeBaseServiceGetKnowledgeBaseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *knowledgeBaseServiceClient) GetAssistant(ctx context.Context, req *v1.GetAssistantRequest) (*v1.GetAssistantResponse, error) {
+	var res v1.GetAssistantResponse
+	if err := c.client.CallUnary(ctx, knowledgeBaseServiceGetAssistantSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -441,6 +471,18 @@ func (h knowledgeBaseServiceHandler) getKnowledgeBase(ctx context.Context, _ con
 		return err
 	}
 	res, err := h.svc.GetKnowledgeBase(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h knowledgeBaseServiceHandler) getAssistant(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetAssistantRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetAssistant(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,9 @@ const (
 	// QualityServiceListUnansweredQuestionsProcedure is the procedure name of the QualityService's
 	// ListUnansweredQuestions RPC.
 	QualityServiceListUnansweredQuestionsProcedure = "/granary.v1.QualityService/ListUnansweredQuestions"
+	// QualityServiceListFrequentQueriesProcedure is the procedure name of the QualityService's
+	// ListFrequentQueries RPC.
+	QualityServiceListFrequentQueriesProcedure = "/granary.v1.QualityService/ListFrequentQueries"
 	// QualityServiceDeleteUnansweredQuestionsProcedure is the procedure name of the QualityService's
 	// DeleteUnansweredQuestions RPC.
 	QualityServiceDeleteUnansweredQuestionsProcedure = "/granary.v1.QualityService/DeleteUnansweredQuestions"
@@ -71,6 +74,14 @@ var (
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("ListUnansweredQuestions"),
 			Procedure:        QualityServiceListUnansweredQuestionsProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	qualityServiceListFrequentQueriesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("ListFrequentQueries"),
+			Procedure:        QualityServiceListFrequentQueriesProcedure,
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
@@ -154,8 +165,10 @@ type QualityServiceClient interface {
 	// Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
 	// first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
-	// Removes queries from the list of unanswered questions. Queries that are not on the list are
-	// ignored.
+	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
+	// Removes queries from the lists of unanswered questions and of frequent queries. Unknown
+	// queries are ignored.
 	DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error)
 	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
@@ -216,8 +229,10 @@ type QualityServiceHandler interface {
 	// Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
 	// first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
-	// Removes queries from the list of unanswered questions. Queries that are not on the list are
-	// ignored.
+	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
+	// Removes queries from the lists of unanswered questions and of frequent queries. Unknown
+	// queries are ignored.
 	DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error)
 	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
@@ -251,6 +266,7 @@ func RegisterQualityServiceHandler(server *connect.Server, svc QualityServiceHan
 	server.Register(
 		connect.Method{Spec: qualityServiceGetAnalyticsSpec(), Handler: adapter.getAnalytics},
 		connect.Method{Spec: qualityServiceListUnansweredQuestionsSpec(), Handler: adapter.listUnansweredQuestions},
+		connect.Method{Spec: qualityServiceListFrequentQueriesSpec(), Handler: adapter.listFrequentQueries},
 		connect.Method{Spec: qualityServiceDeleteUnansweredQuestionsSpec(), Handler: adapter.deleteUnansweredQuestions},
 		connect.Method{Spec: qualityServiceListTestQuestionsSpec(), Handler: adapter.listTestQuestions},
 		connect.Method{Spec: qualityServiceSuggestTestQuestionsSpec(), Handler: adapter.suggestTestQuestions},
@@ -288,6 +304,10 @@ func (UnimplementedQualityServiceHandler) GetAnalytics(context.Context, *v1.GetA
 
 func (UnimplementedQualityServiceHandler) ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.ListUnansweredQuestions is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.ListFrequentQueries is not implemented")
 }
 
 func (UnimplementedQualityServiceHandler) DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error) {
@@ -341,6 +361,14 @@ func (c *qualityServiceClient) GetAnalytics(ctx context.Context, req *v1.GetAnal
 func (c *qualityServiceClient) ListUnansweredQuestions(ctx context.Context, req *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error) {
 	var res v1.ListUnansweredQuestionsResponse
 	if err := c.client.CallUnary(ctx, qualityServiceListUnansweredQuestionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) ListFrequentQueries(ctx context.Context, req *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error) {
+	var res v1.ListFrequentQueriesResponse
+	if err := c.client.CallUnary(ctx, qualityServiceListFrequentQueriesSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -438,6 +466,18 @@ func (h qualityServiceHandler) listUnansweredQuestions(ctx context.Context, _ co
 		return err
 	}
 	res, err := h.svc.ListUnansweredQuestions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) listFrequentQueries(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListFrequentQueriesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListFrequentQueries(ctx, &req)
 	if err != nil {
 		return err
 	}

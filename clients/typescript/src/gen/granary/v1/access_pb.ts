@@ -4,15 +4,15 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Duration, EmptySchema, Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Duration, EmptySchema, FieldMask, Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file granary/v1/access.proto.
  */
 export const file_granary_v1_access: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL2FjY2Vzcy5wcm90bxIKZ3JhbmFyeS52MSJdCgtBY2Nlc3NHcmFudBIMCgRyb2xlGAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCRIVCg1hbGxfZG9jdW1lbnRzGAQgASgIIg8KDVdob0FtSVJlcXVlc3QijwIKDldob0FtSVJlc3BvbnNlEg4KBnRlbmFudBgBIAEoCRIPCgdzdWJqZWN0GAIgASgJEicKBmdyYW50cxgDIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDwoHYXBpX2tleRgEIAEoCRIvCgtleHBpcmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJQoFc2NvcGUYFCABKAsyFi5ncmFuYXJ5LnYxLlRva2VuU2NvcGUSEgoKcHJpbmNpcGFscxgyIAMoCRIZChFncm91cHNfaW5jb21wbGV0ZRgzIAEoCBIbChJhbnN3ZXJzX2NvbmZpZ3VyZWQYjAEgASgIIrcCCgZBcGlLZXkSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIvCgtjcmVhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY3JlYXRlZF9ieRgFIAEoCRIvCgtleHBpcmVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoObGFzdF91c2VkX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhgKEGNhbGxzX3Blcl9taW51dGUYFCABKAUSHAoUY3JlYXRlX3Njb3BlZF90b2tlbnMYFSABKAgi0QEKE0NyZWF0ZUFwaUtleVJlcXVlc3QSFAoMZGlzcGxheV9uYW1lGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSLwoLZXhwaXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCnJlcXVlc3RfaWQYBCABKAkSGAoQY2FsbHNfcGVyX21pbnV0ZRgUIAEoBRIcChRjcmVhdGVfc2NvcGVkX3Rva2VucxgVIAEoCCJLChRDcmVhdGVBcGlLZXlSZXNwb25zZRIjCgdhcGlfa2V5GAEgASgLMhIuZ3JhbmFyeS52MS5BcGlLZXkSDgoGc2VjcmV0GAIgASgJIiAKEEdldEFwaUtleVJlcXVlc3QSDAoEbmFtZRgBIAEoCSI4ChFHZXRBcGlLZXlSZXNwb25zZRIjCgdhcGlfa2V5GAEgASgLMhIuZ3JhbmFyeS52MS5BcGlLZXkiOwoSTGlzdEFwaUtleXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlQKE0xpc3RBcGlLZXlzUmVzcG9uc2USJAoIYXBpX2tleXMYASADKAsyEi5ncmFuYXJ5LnYxLkFwaUtleRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiNwoTUmV2b2tlQXBpS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkimQEKClRva2VuU2NvcGUSFwoPa25vd2xlZGdlX2Jhc2VzGAEgAygJEgwKBHVzZXIYAiABKAkSDgoGZ3JvdXBzGAMgAygJEg4KBmZpbHRlchgEIAEoCRIXCg9hbGxvd2VkX29yaWdpbnMYBSADKAkSGAoQY2FsbHNfcGVyX21pbnV0ZRgGIAEoBRIRCghyZXNlYXJjaBjAAiABKAgiaQoYQ3JlYXRlU2NvcGVkVG9rZW5SZXF1ZXN0EiUKBXNjb3BlGAEgASgLMhYuZ3JhbmFyeS52MS5Ub2tlblNjb3BlEiYKA3R0bBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJbChlDcmVhdGVTY29wZWRUb2tlblJlc3BvbnNlEg0KBXRva2VuGAEgASgJEi8KC2V4cGlyZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJGCgtSb2xlQmluZGluZxIPCgdzdWJqZWN0GAEgASgJEiYKBWdyYW50GAIgASgLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudCJVChVTZXRSb2xlQmluZGluZ1JlcXVlc3QSKAoHYmluZGluZxgBIAEoCzIXLmdyYW5hcnkudjEuUm9sZUJpbmRpbmcSEgoKcmVxdWVzdF9pZBgCIAEoCSJCChZTZXRSb2xlQmluZGluZ1Jlc3BvbnNlEigKB2JpbmRpbmcYASABKAsyFy5ncmFuYXJ5LnYxLlJvbGVCaW5kaW5nImoKGFJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBIPCgdzdWJqZWN0GAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIlEKF0xpc3RSb2xlQmluZGluZ3NSZXF1ZXN0Eg8KB3N1YmplY3QYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiXgoYTGlzdFJvbGVCaW5kaW5nc1Jlc3BvbnNlEikKCGJpbmRpbmdzGAEgAygLMhcuZ3JhbmFyeS52MS5Sb2xlQmluZGluZxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiYAoJV29ya3NwYWNlEgwKBG5hbWUYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJYChZDcmVhdGVXb3Jrc3BhY2VSZXF1ZXN0EhQKDHdvcmtzcGFjZV9pZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSJDChdDcmVhdGVXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSIjChNHZXRXb3Jrc3BhY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkiQAoUR2V0V29ya3NwYWNlUmVzcG9uc2USKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2UiPgoVTGlzdFdvcmtzcGFjZXNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlwKFkxpc3RXb3Jrc3BhY2VzUmVzcG9uc2USKQoKd29ya3NwYWNlcxgBIAMoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJWChZVcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0EigKCXdvcmtzcGFjZRgBIAEoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlEhIKCnJlcXVlc3RfaWQYAiABKAkiQwoXVXBkYXRlV29ya3NwYWNlUmVzcG9uc2USKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2UiOgoWRGVsZXRlV29ya3NwYWNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAky4gkKDUFjY2Vzc1NlcnZpY2USRAoGV2hvQW1JEhkuZ3JhbmFyeS52MS5XaG9BbUlSZXF1ZXN0GhouZ3JhbmFyeS52MS5XaG9BbUlSZXNwb25zZSIDkAIBElEKDENyZWF0ZUFwaUtleRIfLmdyYW5hcnkudjEuQ3JlYXRlQXBpS2V5UmVxdWVzdBogLmdyYW5hcnkudjEuQ3JlYXRlQXBpS2V5UmVzcG9uc2USTQoJR2V0QXBpS2V5EhwuZ3JhbmFyeS52MS5HZXRBcGlLZXlSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRBcGlLZXlSZXNwb25zZSIDkAIBElMKC0xpc3RBcGlLZXlzEh4uZ3JhbmFyeS52MS5MaXN0QXBpS2V5c1JlcXVlc3QaHy5ncmFuYXJ5LnYxLkxpc3RBcGlLZXlzUmVzcG9uc2UiA5ACARJMCgxSZXZva2VBcGlLZXkSHy5ncmFuYXJ5LnYxLlJldm9rZUFwaUtleVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJlChFDcmVhdGVTY29wZWRUb2tlbhIkLmdyYW5hcnkudjEuQ3JlYXRlU2NvcGVkVG9rZW5SZXF1ZXN0GiUuZ3JhbmFyeS52MS5DcmVhdGVTY29wZWRUb2tlblJlc3BvbnNlIgOQAgISXAoOU2V0Um9sZUJpbmRpbmcSIS5ncmFuYXJ5LnYxLlNldFJvbGVCaW5kaW5nUmVxdWVzdBoiLmdyYW5hcnkudjEuU2V0Um9sZUJpbmRpbmdSZXNwb25zZSIDkAICElYKEVJlbW92ZVJvbGVCaW5kaW5nEiQuZ3JhbmFyeS52MS5SZW1vdmVSb2xlQmluZGluZ1JlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJiChBMaXN0Um9sZUJpbmRpbmdzEiMuZ3JhbmFyeS52MS5MaXN0Um9sZUJpbmRpbmdzUmVxdWVzdBokLmdyYW5hcnkudjEuTGlzdFJvbGVCaW5kaW5nc1Jlc3BvbnNlIgOQAgESWgoPQ3JlYXRlV29ya3NwYWNlEiIuZ3JhbmFyeS52MS5DcmVhdGVXb3Jrc3BhY2VSZXF1ZXN0GiMuZ3JhbmFyeS52MS5DcmVhdGVXb3Jrc3BhY2VSZXNwb25zZRJWCgxHZXRXb3Jrc3BhY2USHy5ncmFuYXJ5LnYxLkdldFdvcmtzcGFjZVJlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldFdvcmtzcGFjZVJlc3BvbnNlIgOQAgESXAoOTGlzdFdvcmtzcGFjZXMSIS5ncmFuYXJ5LnYxLkxpc3RXb3Jrc3BhY2VzUmVxdWVzdBoiLmdyYW5hcnkudjEuTGlzdFdvcmtzcGFjZXNSZXNwb25zZSIDkAIBEl8KD1VwZGF0ZVdvcmtzcGFjZRIiLmdyYW5hcnkudjEuVXBkYXRlV29ya3NwYWNlUmVxdWVzdBojLmdyYW5hcnkudjEuVXBkYXRlV29ya3NwYWNlUmVzcG9uc2UiA5ACAhJSCg9EZWxldGVXb3Jrc3BhY2USIi5ncmFuYXJ5LnYxLkRlbGV0ZVdvcmtzcGFjZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_timestamp]);
+  fileDesc("ChdncmFuYXJ5L3YxL2FjY2Vzcy5wcm90bxIKZ3JhbmFyeS52MSJdCgtBY2Nlc3NHcmFudBIMCgRyb2xlGAEgASgJEhEKCXdvcmtzcGFjZRgCIAEoCRIWCg5rbm93bGVkZ2VfYmFzZRgDIAEoCRIVCg1hbGxfZG9jdW1lbnRzGAQgASgIIg8KDVdob0FtSVJlcXVlc3QijwIKDldob0FtSVJlc3BvbnNlEg4KBnRlbmFudBgBIAEoCRIPCgdzdWJqZWN0GAIgASgJEicKBmdyYW50cxgDIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDwoHYXBpX2tleRgEIAEoCRIvCgtleHBpcmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJQoFc2NvcGUYFCABKAsyFi5ncmFuYXJ5LnYxLlRva2VuU2NvcGUSEgoKcHJpbmNpcGFscxgyIAMoCRIZChFncm91cHNfaW5jb21wbGV0ZRgzIAEoCBIbChJhbnN3ZXJzX2NvbmZpZ3VyZWQYjAEgASgIIuMCCgZBcGlLZXkSDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIvCgtjcmVhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY3JlYXRlZF9ieRgFIAEoCRIvCgtleHBpcmVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoObGFzdF91c2VkX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhgKEGNhbGxzX3Blcl9taW51dGUYFCABKAUSHAoUY3JlYXRlX3Njb3BlZF90b2tlbnMYFSABKAgSKgoKcHVibGljX2tleRjIASABKAsyFS5ncmFuYXJ5LnYxLlB1YmxpY0tleSLRAQoTQ3JlYXRlQXBpS2V5UmVxdWVzdBIUCgxkaXNwbGF5X25hbWUYASABKAkSJwoGZ3JhbnRzGAIgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIvCgtleHBpcmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKcmVxdWVzdF9pZBgEIAEoCRIYChBjYWxsc19wZXJfbWludXRlGBQgASgFEhwKFGNyZWF0ZV9zY29wZWRfdG9rZW5zGBUgASgIIksKFENyZWF0ZUFwaUtleVJlc3BvbnNlEiMKB2FwaV9rZXkYASABKAsyEi5ncmFuYXJ5LnYxLkFwaUtleRIOCgZzZWNyZXQYAiABKAkiIAoQR2V0QXBpS2V5UmVxdWVzdBIMCgRuYW1lGAEgASgJIjgKEUdldEFwaUtleVJlc3BvbnNlEiMKB2FwaV9rZXkYASABKAsyEi5ncmFuYXJ5LnYxLkFwaUtleSI7ChJMaXN0QXBpS2V5c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiVAoTTGlzdEFwaUtleXNSZXNwb25zZRIkCghhcGlfa2V5cxgBIAMoCzISLmdyYW5hcnkudjEuQXBpS2V5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSI3ChNSZXZva2VBcGlLZXlSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCSJtCglQdWJsaWNLZXkSCwoDa2V5GAEgASgJEhYKDmtub3dsZWRnZV9iYXNlGAIgASgJEg4KBmZpbHRlchgDIAEoCRIrCgZsaW1pdHMYBCABKAsyGy5ncmFuYXJ5LnYxLlB1YmxpY0tleUxpbWl0cyJdCg9QdWJsaWNLZXlMaW1pdHMSFwoPYWxsb3dlZF9vcmlnaW5zGAEgAygJEhgKEGNhbGxzX3Blcl9taW51dGUYAiABKAUSFwoPYW5zd2Vyc19wZXJfZGF5GAMgASgFIpcBChZDcmVhdGVQdWJsaWNLZXlSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIOCgZmaWx0ZXIYAyABKAkSKwoGbGltaXRzGAQgASgLMhsuZ3JhbmFyeS52MS5QdWJsaWNLZXlMaW1pdHMSEgoKcmVxdWVzdF9pZBgFIAEoCSI+ChdDcmVhdGVQdWJsaWNLZXlSZXNwb25zZRIjCgdhcGlfa2V5GAEgASgLMhIuZ3JhbmFyeS52MS5BcGlLZXkimAEKFlVwZGF0ZVB1YmxpY0tleVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIrCgZsaW1pdHMYAiABKAsyGy5ncmFuYXJ5LnYxLlB1YmxpY0tleUxpbWl0cxIvCgt1cGRhdGVfbWFzaxgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSEgoKcmVxdWVzdF9pZBgEIAEoCSI+ChdVcGRhdGVQdWJsaWNLZXlSZXNwb25zZRIjCgdhcGlfa2V5GAEgASgLMhIuZ3JhbmFyeS52MS5BcGlLZXkitgEKClRva2VuU2NvcGUSFwoPa25vd2xlZGdlX2Jhc2VzGAEgAygJEgwKBHVzZXIYAiABKAkSDgoGZ3JvdXBzGAMgAygJEg4KBmZpbHRlchgEIAEoCRIXCg9hbGxvd2VkX29yaWdpbnMYBSADKAkSGwoSYWxsb3dfaW5zdHJ1Y3Rpb25zGMgBIAEoCBIYChBjYWxsc19wZXJfbWludXRlGAYgASgFEhEKCHJlc2VhcmNoGMACIAEoCCJpChhDcmVhdGVTY29wZWRUb2tlblJlcXVlc3QSJQoFc2NvcGUYASABKAsyFi5ncmFuYXJ5LnYxLlRva2VuU2NvcGUSJgoDdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIlsKGUNyZWF0ZVNjb3BlZFRva2VuUmVzcG9uc2USDQoFdG9rZW4YASABKAkSLwoLZXhwaXJlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIkYKC1JvbGVCaW5kaW5nEg8KB3N1YmplY3QYASABKAkSJgoFZ3JhbnQYAiABKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50IlUKFVNldFJvbGVCaW5kaW5nUmVxdWVzdBIoCgdiaW5kaW5nGAEgASgLMhcuZ3JhbmFyeS52MS5Sb2xlQmluZGluZxISCgpyZXF1ZXN0X2lkGAIgASgJIkIKFlNldFJvbGVCaW5kaW5nUmVzcG9uc2USKAoHYmluZGluZxgBIAEoCzIXLmdyYW5hcnkudjEuUm9sZUJpbmRpbmciagoYUmVtb3ZlUm9sZUJpbmRpbmdSZXF1ZXN0Eg8KB3N1YmplY3QYASABKAkSEQoJd29ya3NwYWNlGAIgASgJEhYKDmtub3dsZWRnZV9iYXNlGAMgASgJEhIKCnJlcXVlc3RfaWQYBCABKAkiUQoXTGlzdFJvbGVCaW5kaW5nc1JlcXVlc3QSDwoHc3ViamVjdBgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCSJeChhMaXN0Um9sZUJpbmRpbmdzUmVzcG9uc2USKQoIYmluZGluZ3MYASADKAsyFy5ncmFuYXJ5LnYxLlJvbGVCaW5kaW5nEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJgCglXb3Jrc3BhY2USDAoEbmFtZRgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSLwoLY3JlYXRlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIlgKFkNyZWF0ZVdvcmtzcGFjZVJlcXVlc3QSFAoMd29ya3NwYWNlX2lkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJIkMKF0NyZWF0ZVdvcmtzcGFjZVJlc3BvbnNlEigKCXdvcmtzcGFjZRgBIAEoCzIVLmdyYW5hcnkudjEuV29ya3NwYWNlIiMKE0dldFdvcmtzcGFjZVJlcXVlc3QSDAoEbmFtZRgBIAEoCSJAChRHZXRXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSI+ChVMaXN0V29ya3NwYWNlc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkiXAoWTGlzdFdvcmtzcGFjZXNSZXNwb25zZRIpCgp3b3Jrc3BhY2VzGAEgAygLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2USFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlYKFlVwZGF0ZVdvcmtzcGFjZVJlcXVlc3QSKAoJd29ya3NwYWNlGAEgASgLMhUuZ3JhbmFyeS52MS5Xb3Jrc3BhY2USEgoKcmVxdWVzdF9pZBgCIAEoCSJDChdVcGRhdGVXb3Jrc3BhY2VSZXNwb25zZRIoCgl3b3Jrc3BhY2UYASABKAsyFS5ncmFuYXJ5LnYxLldvcmtzcGFjZSI6ChZEZWxldGVXb3Jrc3BhY2VSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCTKfCwoNQWNjZXNzU2VydmljZRJECgZXaG9BbUkSGS5ncmFuYXJ5LnYxLldob0FtSVJlcXVlc3QaGi5ncmFuYXJ5LnYxLldob0FtSVJlc3BvbnNlIgOQAgESUQoMQ3JlYXRlQXBpS2V5Eh8uZ3JhbmFyeS52MS5DcmVhdGVBcGlLZXlSZXF1ZXN0GiAuZ3JhbmFyeS52MS5DcmVhdGVBcGlLZXlSZXNwb25zZRJNCglHZXRBcGlLZXkSHC5ncmFuYXJ5LnYxLkdldEFwaUtleVJlcXVlc3QaHS5ncmFuYXJ5LnYxLkdldEFwaUtleVJlc3BvbnNlIgOQAgESUwoLTGlzdEFwaUtleXMSHi5ncmFuYXJ5LnYxLkxpc3RBcGlLZXlzUmVxdWVzdBofLmdyYW5hcnkudjEuTGlzdEFwaUtleXNSZXNwb25zZSIDkAIBEkwKDFJldm9rZUFwaUtleRIfLmdyYW5hcnkudjEuUmV2b2tlQXBpS2V5UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEloKD0NyZWF0ZVB1YmxpY0tleRIiLmdyYW5hcnkudjEuQ3JlYXRlUHVibGljS2V5UmVxdWVzdBojLmdyYW5hcnkudjEuQ3JlYXRlUHVibGljS2V5UmVzcG9uc2USXwoPVXBkYXRlUHVibGljS2V5EiIuZ3JhbmFyeS52MS5VcGRhdGVQdWJsaWNLZXlSZXF1ZXN0GiMuZ3JhbmFyeS52MS5VcGRhdGVQdWJsaWNLZXlSZXNwb25zZSIDkAICEmUKEUNyZWF0ZVNjb3BlZFRva2VuEiQuZ3JhbmFyeS52MS5DcmVhdGVTY29wZWRUb2tlblJlcXVlc3QaJS5ncmFuYXJ5LnYxLkNyZWF0ZVNjb3BlZFRva2VuUmVzcG9uc2UiA5ACAhJcCg5TZXRSb2xlQmluZGluZxIhLmdyYW5hcnkudjEuU2V0Um9sZUJpbmRpbmdSZXF1ZXN0GiIuZ3JhbmFyeS52MS5TZXRSb2xlQmluZGluZ1Jlc3BvbnNlIgOQAgISVgoRUmVtb3ZlUm9sZUJpbmRpbmcSJC5ncmFuYXJ5LnYxLlJlbW92ZVJvbGVCaW5kaW5nUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEmIKEExpc3RSb2xlQmluZGluZ3MSIy5ncmFuYXJ5LnYxLkxpc3RSb2xlQmluZGluZ3NSZXF1ZXN0GiQuZ3JhbmFyeS52MS5MaXN0Um9sZUJpbmRpbmdzUmVzcG9uc2UiA5ACARJaCg9DcmVhdGVXb3Jrc3BhY2USIi5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlcXVlc3QaIy5ncmFuYXJ5LnYxLkNyZWF0ZVdvcmtzcGFjZVJlc3BvbnNlElYKDEdldFdvcmtzcGFjZRIfLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0V29ya3NwYWNlUmVzcG9uc2UiA5ACARJcCg5MaXN0V29ya3NwYWNlcxIhLmdyYW5hcnkudjEuTGlzdFdvcmtzcGFjZXNSZXF1ZXN0GiIuZ3JhbmFyeS52MS5MaXN0V29ya3NwYWNlc1Jlc3BvbnNlIgOQAgESXwoPVXBkYXRlV29ya3NwYWNlEiIuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXF1ZXN0GiMuZ3JhbmFyeS52MS5VcGRhdGVXb3Jrc3BhY2VSZXNwb25zZSIDkAICElIKD0RlbGV0ZVdvcmtzcGFjZRIiLmdyYW5hcnkudjEuRGVsZXRlV29ya3NwYWNlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp]);
 
 /**
  * A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole
@@ -129,7 +129,8 @@ export type WhoAmIResponse = Message<"granary.v1.WhoAmIResponse"> & {
   groupsIncomplete: boolean;
 
   /**
-   * The server has an LLM, so AskService.Ask can generate answers.
+   * The server has an LLM, so AskService.Ask can generate answers. False for a public key
+   * without a chat budget.
    *
    * @generated from field: bool answers_configured = 140;
    */
@@ -205,6 +206,13 @@ export type ApiKey = Message<"granary.v1.ApiKey"> & {
    * @generated from field: bool create_scoped_tokens = 21;
    */
   createScopedTokens: boolean;
+
+  /**
+   * Set only for a public key.
+   *
+   * @generated from field: granary.v1.PublicKey public_key = 200;
+   */
+  publicKey?: PublicKey;
 };
 
 /**
@@ -400,6 +408,196 @@ export const RevokeApiKeyRequestSchema: GenMessage<RevokeApiKeyRequest> = /*@__P
   messageDesc(file_granary_v1_access, 10);
 
 /**
+ * The text and the restrictions of a public key.
+ *
+ * @generated from message granary.v1.PublicKey
+ */
+export type PublicKey = Message<"granary.v1.PublicKey"> & {
+  /**
+   * The key, for the widget or as "Authorization: Bearer ...". It is not a secret.
+   *
+   * @generated from field: string key = 1;
+   */
+  key: string;
+
+  /**
+   * Id of the knowledge base.
+   *
+   * @generated from field: string knowledge_base = 2;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Documents that do not match appear not to exist.
+   *
+   * @generated from field: string filter = 3;
+   */
+  filter: string;
+
+  /**
+   * @generated from field: granary.v1.PublicKeyLimits limits = 4;
+   */
+  limits?: PublicKeyLimits;
+};
+
+/**
+ * Describes the message granary.v1.PublicKey.
+ * Use `create(PublicKeySchema)` to create a new message.
+ */
+export const PublicKeySchema: GenMessage<PublicKey> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 11);
+
+/**
+ * The settings of a public key that can be changed. A visitor is a client address.
+ *
+ * @generated from message granary.v1.PublicKeyLimits
+ */
+export type PublicKeyLimits = Message<"granary.v1.PublicKeyLimits"> & {
+  /**
+   * Web origins, as in TokenScope. The server's hosted page is always allowed. Default: any.
+   *
+   * @generated from field: repeated string allowed_origins = 1;
+   */
+  allowedOrigins: string[];
+
+  /**
+   * The rate limit of each visitor. Default: 60.
+   *
+   * @generated from field: int32 calls_per_minute = 2;
+   */
+  callsPerMinute: number;
+
+  /**
+   * The chat budget of all visitors together, per UTC day. Default: 0, which turns chat off.
+   *
+   * @generated from field: int32 answers_per_day = 3;
+   */
+  answersPerDay: number;
+};
+
+/**
+ * Describes the message granary.v1.PublicKeyLimits.
+ * Use `create(PublicKeyLimitsSchema)` to create a new message.
+ */
+export const PublicKeyLimitsSchema: GenMessage<PublicKeyLimits> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 12);
+
+/**
+ * @generated from message granary.v1.CreatePublicKeyRequest
+ */
+export type CreatePublicKeyRequest = Message<"granary.v1.CreatePublicKeyRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * @generated from field: string display_name = 2;
+   */
+  displayName: string;
+
+  /**
+   * A filter expression, as in TokenScope. It cannot be changed later.
+   *
+   * @generated from field: string filter = 3;
+   */
+  filter: string;
+
+  /**
+   * @generated from field: granary.v1.PublicKeyLimits limits = 4;
+   */
+  limits?: PublicKeyLimits;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 5;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.CreatePublicKeyRequest.
+ * Use `create(CreatePublicKeyRequestSchema)` to create a new message.
+ */
+export const CreatePublicKeyRequestSchema: GenMessage<CreatePublicKeyRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 13);
+
+/**
+ * @generated from message granary.v1.CreatePublicKeyResponse
+ */
+export type CreatePublicKeyResponse = Message<"granary.v1.CreatePublicKeyResponse"> & {
+  /**
+   * @generated from field: granary.v1.ApiKey api_key = 1;
+   */
+  apiKey?: ApiKey;
+};
+
+/**
+ * Describes the message granary.v1.CreatePublicKeyResponse.
+ * Use `create(CreatePublicKeyResponseSchema)` to create a new message.
+ */
+export const CreatePublicKeyResponseSchema: GenMessage<CreatePublicKeyResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 14);
+
+/**
+ * @generated from message granary.v1.UpdatePublicKeyRequest
+ */
+export type UpdatePublicKeyRequest = Message<"granary.v1.UpdatePublicKeyRequest"> & {
+  /**
+   * Format: apiKeys/{id} or {id}.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: granary.v1.PublicKeyLimits limits = 2;
+   */
+  limits?: PublicKeyLimits;
+
+  /**
+   * The limits to update: allowed_origins, calls_per_minute or answers_per_day.
+   *
+   * @generated from field: google.protobuf.FieldMask update_mask = 3;
+   */
+  updateMask?: FieldMask;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 4;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.UpdatePublicKeyRequest.
+ * Use `create(UpdatePublicKeyRequestSchema)` to create a new message.
+ */
+export const UpdatePublicKeyRequestSchema: GenMessage<UpdatePublicKeyRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 15);
+
+/**
+ * @generated from message granary.v1.UpdatePublicKeyResponse
+ */
+export type UpdatePublicKeyResponse = Message<"granary.v1.UpdatePublicKeyResponse"> & {
+  /**
+   * @generated from field: granary.v1.ApiKey api_key = 1;
+   */
+  apiKey?: ApiKey;
+};
+
+/**
+ * Describes the message granary.v1.UpdatePublicKeyResponse.
+ * Use `create(UpdatePublicKeyResponseSchema)` to create a new message.
+ */
+export const UpdatePublicKeyResponseSchema: GenMessage<UpdatePublicKeyResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access, 16);
+
+/**
  * The end user of a scoped token, and the token's restrictions.
  *
  * @generated from message granary.v1.TokenScope
@@ -443,6 +641,13 @@ export type TokenScope = Message<"granary.v1.TokenScope"> & {
   allowedOrigins: string[];
 
   /**
+   * Lets the holder replace the assistant's instructions with AskRequest.instructions.
+   *
+   * @generated from field: bool allow_instructions = 200;
+   */
+  allowInstructions: boolean;
+
+  /**
    * The token's rate limit. Default: 120.
    *
    * @generated from field: int32 calls_per_minute = 6;
@@ -462,7 +667,7 @@ export type TokenScope = Message<"granary.v1.TokenScope"> & {
  * Use `create(TokenScopeSchema)` to create a new message.
  */
 export const TokenScopeSchema: GenMessage<TokenScope> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 11);
+  messageDesc(file_granary_v1_access, 17);
 
 /**
  * @generated from message granary.v1.CreateScopedTokenRequest
@@ -487,7 +692,7 @@ export type CreateScopedTokenRequest = Message<"granary.v1.CreateScopedTokenRequ
  * Use `create(CreateScopedTokenRequestSchema)` to create a new message.
  */
 export const CreateScopedTokenRequestSchema: GenMessage<CreateScopedTokenRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 12);
+  messageDesc(file_granary_v1_access, 18);
 
 /**
  * @generated from message granary.v1.CreateScopedTokenResponse
@@ -511,7 +716,7 @@ export type CreateScopedTokenResponse = Message<"granary.v1.CreateScopedTokenRes
  * Use `create(CreateScopedTokenResponseSchema)` to create a new message.
  */
 export const CreateScopedTokenResponseSchema: GenMessage<CreateScopedTokenResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 13);
+  messageDesc(file_granary_v1_access, 19);
 
 /**
  * Assigns a role to a subject.
@@ -537,7 +742,7 @@ export type RoleBinding = Message<"granary.v1.RoleBinding"> & {
  * Use `create(RoleBindingSchema)` to create a new message.
  */
 export const RoleBindingSchema: GenMessage<RoleBinding> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 14);
+  messageDesc(file_granary_v1_access, 20);
 
 /**
  * @generated from message granary.v1.SetRoleBindingRequest
@@ -561,7 +766,7 @@ export type SetRoleBindingRequest = Message<"granary.v1.SetRoleBindingRequest"> 
  * Use `create(SetRoleBindingRequestSchema)` to create a new message.
  */
 export const SetRoleBindingRequestSchema: GenMessage<SetRoleBindingRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 15);
+  messageDesc(file_granary_v1_access, 21);
 
 /**
  * @generated from message granary.v1.SetRoleBindingResponse
@@ -578,7 +783,7 @@ export type SetRoleBindingResponse = Message<"granary.v1.SetRoleBindingResponse"
  * Use `create(SetRoleBindingResponseSchema)` to create a new message.
  */
 export const SetRoleBindingResponseSchema: GenMessage<SetRoleBindingResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 16);
+  messageDesc(file_granary_v1_access, 22);
 
 /**
  * @generated from message granary.v1.RemoveRoleBindingRequest
@@ -612,7 +817,7 @@ export type RemoveRoleBindingRequest = Message<"granary.v1.RemoveRoleBindingRequ
  * Use `create(RemoveRoleBindingRequestSchema)` to create a new message.
  */
 export const RemoveRoleBindingRequestSchema: GenMessage<RemoveRoleBindingRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 17);
+  messageDesc(file_granary_v1_access, 23);
 
 /**
  * @generated from message granary.v1.ListRoleBindingsRequest
@@ -645,7 +850,7 @@ export type ListRoleBindingsRequest = Message<"granary.v1.ListRoleBindingsReques
  * Use `create(ListRoleBindingsRequestSchema)` to create a new message.
  */
 export const ListRoleBindingsRequestSchema: GenMessage<ListRoleBindingsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 18);
+  messageDesc(file_granary_v1_access, 24);
 
 /**
  * @generated from message granary.v1.ListRoleBindingsResponse
@@ -669,7 +874,7 @@ export type ListRoleBindingsResponse = Message<"granary.v1.ListRoleBindingsRespo
  * Use `create(ListRoleBindingsResponseSchema)` to create a new message.
  */
 export const ListRoleBindingsResponseSchema: GenMessage<ListRoleBindingsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 19);
+  messageDesc(file_granary_v1_access, 25);
 
 /**
  * A group of knowledge bases.
@@ -703,7 +908,7 @@ export type Workspace = Message<"granary.v1.Workspace"> & {
  * Use `create(WorkspaceSchema)` to create a new message.
  */
 export const WorkspaceSchema: GenMessage<Workspace> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 20);
+  messageDesc(file_granary_v1_access, 26);
 
 /**
  * @generated from message granary.v1.CreateWorkspaceRequest
@@ -734,7 +939,7 @@ export type CreateWorkspaceRequest = Message<"granary.v1.CreateWorkspaceRequest"
  * Use `create(CreateWorkspaceRequestSchema)` to create a new message.
  */
 export const CreateWorkspaceRequestSchema: GenMessage<CreateWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 21);
+  messageDesc(file_granary_v1_access, 27);
 
 /**
  * @generated from message granary.v1.CreateWorkspaceResponse
@@ -751,7 +956,7 @@ export type CreateWorkspaceResponse = Message<"granary.v1.CreateWorkspaceRespons
  * Use `create(CreateWorkspaceResponseSchema)` to create a new message.
  */
 export const CreateWorkspaceResponseSchema: GenMessage<CreateWorkspaceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 22);
+  messageDesc(file_granary_v1_access, 28);
 
 /**
  * @generated from message granary.v1.GetWorkspaceRequest
@@ -770,7 +975,7 @@ export type GetWorkspaceRequest = Message<"granary.v1.GetWorkspaceRequest"> & {
  * Use `create(GetWorkspaceRequestSchema)` to create a new message.
  */
 export const GetWorkspaceRequestSchema: GenMessage<GetWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 23);
+  messageDesc(file_granary_v1_access, 29);
 
 /**
  * @generated from message granary.v1.GetWorkspaceResponse
@@ -787,7 +992,7 @@ export type GetWorkspaceResponse = Message<"granary.v1.GetWorkspaceResponse"> & 
  * Use `create(GetWorkspaceResponseSchema)` to create a new message.
  */
 export const GetWorkspaceResponseSchema: GenMessage<GetWorkspaceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 24);
+  messageDesc(file_granary_v1_access, 30);
 
 /**
  * @generated from message granary.v1.ListWorkspacesRequest
@@ -813,7 +1018,7 @@ export type ListWorkspacesRequest = Message<"granary.v1.ListWorkspacesRequest"> 
  * Use `create(ListWorkspacesRequestSchema)` to create a new message.
  */
 export const ListWorkspacesRequestSchema: GenMessage<ListWorkspacesRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 25);
+  messageDesc(file_granary_v1_access, 31);
 
 /**
  * @generated from message granary.v1.ListWorkspacesResponse
@@ -837,7 +1042,7 @@ export type ListWorkspacesResponse = Message<"granary.v1.ListWorkspacesResponse"
  * Use `create(ListWorkspacesResponseSchema)` to create a new message.
  */
 export const ListWorkspacesResponseSchema: GenMessage<ListWorkspacesResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 26);
+  messageDesc(file_granary_v1_access, 32);
 
 /**
  * @generated from message granary.v1.UpdateWorkspaceRequest
@@ -861,7 +1066,7 @@ export type UpdateWorkspaceRequest = Message<"granary.v1.UpdateWorkspaceRequest"
  * Use `create(UpdateWorkspaceRequestSchema)` to create a new message.
  */
 export const UpdateWorkspaceRequestSchema: GenMessage<UpdateWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 27);
+  messageDesc(file_granary_v1_access, 33);
 
 /**
  * @generated from message granary.v1.UpdateWorkspaceResponse
@@ -878,7 +1083,7 @@ export type UpdateWorkspaceResponse = Message<"granary.v1.UpdateWorkspaceRespons
  * Use `create(UpdateWorkspaceResponseSchema)` to create a new message.
  */
 export const UpdateWorkspaceResponseSchema: GenMessage<UpdateWorkspaceResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 28);
+  messageDesc(file_granary_v1_access, 34);
 
 /**
  * @generated from message granary.v1.DeleteWorkspaceRequest
@@ -904,7 +1109,7 @@ export type DeleteWorkspaceRequest = Message<"granary.v1.DeleteWorkspaceRequest"
  * Use `create(DeleteWorkspaceRequestSchema)` to create a new message.
  */
 export const DeleteWorkspaceRequestSchema: GenMessage<DeleteWorkspaceRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access, 29);
+  messageDesc(file_granary_v1_access, 35);
 
 /**
  * Manages API keys, role bindings and workspaces in the caller's tenant. A caller can grant only
@@ -967,6 +1172,29 @@ export const AccessService: GenService<{
     methodKind: "unary";
     input: typeof RevokeApiKeyRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * Makes a knowledge base public, with a key that is meant to be published in a web page. The key
+   * can do what a scoped token can, but finds only documents without an access rule. List and
+   * revoke it like an API key. Deleting the knowledge base revokes it too. Errors: NOT_FOUND
+   * (KNOWLEDGE_BASE_NOT_FOUND), INVALID_ARGUMENT (FILTER_INVALID), RESOURCE_EXHAUSTED (TOO_MANY).
+   *
+   * @generated from rpc granary.v1.AccessService.CreatePublicKey
+   */
+  createPublicKey: {
+    methodKind: "unary";
+    input: typeof CreatePublicKeyRequestSchema;
+    output: typeof CreatePublicKeyResponseSchema;
+  },
+  /**
+   * Changes the limits of a public key. Errors: NOT_FOUND (API_KEY_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.AccessService.UpdatePublicKey
+   */
+  updatePublicKey: {
+    methodKind: "unary";
+    input: typeof UpdatePublicKeyRequestSchema;
+    output: typeof UpdatePublicKeyResponseSchema;
   },
   /**
    * Creates a short-lived token for one end user, which is safe to send to a browser. It can search,

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/config.proto.
  */
 export const file_granary_v1_config: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL2NvbmZpZy5wcm90bxIKZ3JhbmFyeS52MSKWAQoGQ29uZmlnEiwKCGNodW5raW5nGAEgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxIuCgllbWJlZGRpbmcYAiABKAsyGy5ncmFuYXJ5LnYxLkVtYmVkZGluZ0NvbmZpZxIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZyLwAQoOQ2h1bmtpbmdDb25maWcSGQoMdGFyZ2V0X3dvcmRzGAEgASgFSACIAQESFgoJbWF4X3dvcmRzGAIgASgFSAGIAQESHgoRb3ZlcmxhcF9zZW50ZW5jZXMYAyABKAVIAogBARIXCgptYXhfdG9rZW5zGAQgASgFSAOIAQESGwoOb3ZlcmxhcF90b2tlbnMYBSABKAVIBIgBAUIPCg1fdGFyZ2V0X3dvcmRzQgwKCl9tYXhfd29yZHNCFAoSX292ZXJsYXBfc2VudGVuY2VzQg0KC19tYXhfdG9rZW5zQhEKD19vdmVybGFwX3Rva2VucyIvCg9FbWJlZGRpbmdDb25maWcSEgoFbW9kZWwYASABKAlIAIgBAUIICgZfbW9kZWwiygUKD1JldHJpZXZhbENvbmZpZxIpCgRtb2RlGAEgASgOMhYuZ3JhbmFyeS52MS5TZWFyY2hNb2RlSACIAQESEgoFdG9wX24YAiABKAVIAYgBARIbCg5rZXl3b3JkX3dlaWdodBgDIAEoAUgCiAEBEicKBmZ1c2lvbhgEIAEoDjISLmdyYW5hcnkudjEuRnVzaW9uSAOIAQESFgoJbWluX3Njb3JlGAUgASgBSASIAQESFwoKY2FuZGlkYXRlcxgGIAEoBUgFiAEBEhMKBnJlcmFuaxgHIAEoCEgGiAEBEhYKCWRpdmVyc2l0eRgIIAEoAUgHiAEBEhsKDnR5cG9fdG9sZXJhbmNlGAkgASgISAiIAQESFQoIc3lub255bXMYCiABKAlICYgBARIdChBtYXhfcGVyX2RvY3VtZW50GG4gASgFSAqIAQESGwoOcmVjZW5jeV93ZWlnaHQYbyABKAFIC4gBARIjChZyZWNlbmN5X2hhbGZfbGlmZV9kYXlzGHAgASgFSAyIAQESFQoIZGF0ZV9rZXkYcSABKAlIDYgBARIaCg1wcmVmZXJfbGF0ZXN0GHIgASgISA6IAQESFgoIcmVzZWFyY2gYwAIgASgISA+IAQFCBwoFX21vZGVCCAoGX3RvcF9uQhEKD19rZXl3b3JkX3dlaWdodEIJCgdfZnVzaW9uQgwKCl9taW5fc2NvcmVCDQoLX2NhbmRpZGF0ZXNCCQoHX3JlcmFua0IMCgpfZGl2ZXJzaXR5QhEKD190eXBvX3RvbGVyYW5jZUILCglfc3lub255bXNCEwoRX21heF9wZXJfZG9jdW1lbnRCEQoPX3JlY2VuY3lfd2VpZ2h0QhkKF19yZWNlbmN5X2hhbGZfbGlmZV9kYXlzQgsKCV9kYXRlX2tleUIQCg5fcHJlZmVyX2xhdGVzdEILCglfcmVzZWFyY2gi6QEKD0VmZmVjdGl2ZUNvbmZpZxIiCgZjb25maWcYASABKAsyEi5ncmFuYXJ5LnYxLkNvbmZpZxI5Cgdzb3VyY2VzGAIgAygLMiguZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcuU291cmNlc0VudHJ5EhYKDmNvbmZpZ192ZXJzaW9uGAMgASgDEhYKDnRlbmFudF92ZXJzaW9uGAQgASgDGkcKDFNvdXJjZXNFbnRyeRILCgNrZXkYASABKAkSJgoFdmFsdWUYAiABKA4yFy5ncmFuYXJ5LnYxLkNvbmZpZ0xheWVyOgI4ASpyCgpTZWFyY2hNb2RlEhsKF1NFQVJDSF9NT0RFX1VOU1BFQ0lGSUVEEAASFgoSU0VBUkNIX01PREVfSFlCUklEEAESFgoSU0VBUkNIX01PREVfVkVDVE9SEAISFwoTU0VBUkNIX01PREVfS0VZV09SRBADKk8KBkZ1c2lvbhIWChJGVVNJT05fVU5TUEVDSUZJRUQQABIRCg1GVVNJT05fQ09OVkVYEAESGgoWRlVTSU9OX1JFQ0lQUk9DQUxfUkFOSxACKpcBCgtDb25maWdMYXllchIcChhDT05GSUdfTEFZRVJfVU5TUEVDSUZJRUQQABIZChVDT05GSUdfTEFZRVJfQlVJTFRfSU4QARIXChNDT05GSUdfTEFZRVJfVEVOQU5UEAISHwobQ09ORklHX0xBWUVSX0tOT1dMRURHRV9CQVNFEAMSFQoRQ09ORklHX0xBWUVSX0NBTEwQBEI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z");
+  fileDesc("ChdncmFuYXJ5L3YxL2NvbmZpZy5wcm90bxIKZ3JhbmFyeS52MSLHAQoGQ29uZmlnEiwKCGNodW5raW5nGAEgASgLMhouZ3JhbmFyeS52MS5DaHVua2luZ0NvbmZpZxIuCgllbWJlZGRpbmcYAiABKAsyGy5ncmFuYXJ5LnYxLkVtYmVkZGluZ0NvbmZpZxIvCglhc3Npc3RhbnQYyAEgASgLMhsuZ3JhbmFyeS52MS5Bc3Npc3RhbnRDb25maWcSLgoJcmV0cmlldmFsGAMgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWci8AEKDkNodW5raW5nQ29uZmlnEhkKDHRhcmdldF93b3JkcxgBIAEoBUgAiAEBEhYKCW1heF93b3JkcxgCIAEoBUgBiAEBEh4KEW92ZXJsYXBfc2VudGVuY2VzGAMgASgFSAKIAQESFwoKbWF4X3Rva2VucxgEIAEoBUgDiAEBEhsKDm92ZXJsYXBfdG9rZW5zGAUgASgFSASIAQFCDwoNX3RhcmdldF93b3Jkc0IMCgpfbWF4X3dvcmRzQhQKEl9vdmVybGFwX3NlbnRlbmNlc0INCgtfbWF4X3Rva2Vuc0IRCg9fb3ZlcmxhcF90b2tlbnMilwEKD0Fzc2lzdGFudENvbmZpZxIZCgxpbnN0cnVjdGlvbnMYASABKAlIAIgBARIVCghncmVldGluZxgCIAEoCUgBiAEBEh4KEXN0YXJ0ZXJfcXVlc3Rpb25zGAMgASgJSAKIAQFCDwoNX2luc3RydWN0aW9uc0ILCglfZ3JlZXRpbmdCFAoSX3N0YXJ0ZXJfcXVlc3Rpb25zIi8KD0VtYmVkZGluZ0NvbmZpZxISCgVtb2RlbBgBIAEoCUgAiAEBQggKBl9tb2RlbCLKBQoPUmV0cmlldmFsQ29uZmlnEikKBG1vZGUYASABKA4yFi5ncmFuYXJ5LnYxLlNlYXJjaE1vZGVIAIgBARISCgV0b3BfbhgCIAEoBUgBiAEBEhsKDmtleXdvcmRfd2VpZ2h0GAMgASgBSAKIAQESJwoGZnVzaW9uGAQgASgOMhIuZ3JhbmFyeS52MS5GdXNpb25IA4gBARIWCgltaW5fc2NvcmUYBSABKAFIBIgBARIXCgpjYW5kaWRhdGVzGAYgASgFSAWIAQESEwoGcmVyYW5rGAcgASgISAaIAQESFgoJZGl2ZXJzaXR5GAggASgBSAeIAQESGwoOdHlwb190b2xlcmFuY2UYCSABKAhICIgBARIVCghzeW5vbnltcxgKIAEoCUgJiAEBEh0KEG1heF9wZXJfZG9jdW1lbnQYbiABKAVICogBARIbCg5yZWNlbmN5X3dlaWdodBhvIAEoAUgLiAEBEiMKFnJlY2VuY3lfaGFsZl9saWZlX2RheXMYcCABKAVIDIgBARIVCghkYXRlX2tleRhxIAEoCUgNiAEBEhoKDXByZWZlcl9sYXRlc3QYciABKAhIDogBARIWCghyZXNlYXJjaBjAAiABKAhID4gBAUIHCgVfbW9kZUIICgZfdG9wX25CEQoPX2tleXdvcmRfd2VpZ2h0QgkKB19mdXNpb25CDAoKX21pbl9zY29yZUINCgtfY2FuZGlkYXRlc0IJCgdfcmVyYW5rQgwKCl9kaXZlcnNpdHlCEQoPX3R5cG9fdG9sZXJhbmNlQgsKCV9zeW5vbnltc0ITChFfbWF4X3Blcl9kb2N1bWVudEIRCg9fcmVjZW5jeV93ZWlnaHRCGQoXX3JlY2VuY3lfaGFsZl9saWZlX2RheXNCCwoJX2RhdGVfa2V5QhAKDl9wcmVmZXJfbGF0ZXN0QgsKCV9yZXNlYXJjaCLpAQoPRWZmZWN0aXZlQ29uZmlnEiIKBmNvbmZpZxgBIAEoCzISLmdyYW5hcnkudjEuQ29uZmlnEjkKB3NvdXJjZXMYAiADKAsyKC5ncmFuYXJ5LnYxLkVmZmVjdGl2ZUNvbmZpZy5Tb3VyY2VzRW50cnkSFgoOY29uZmlnX3ZlcnNpb24YAyABKAMSFgoOdGVuYW50X3ZlcnNpb24YBCABKAMaRwoMU291cmNlc0VudHJ5EgsKA2tleRgBIAEoCRImCgV2YWx1ZRgCIAEoDjIXLmdyYW5hcnkudjEuQ29uZmlnTGF5ZXI6AjgBKnIKClNlYXJjaE1vZGUSGwoXU0VBUkNIX01PREVfVU5TUEVDSUZJRUQQABIWChJTRUFSQ0hfTU9ERV9IWUJSSUQQARIWChJTRUFSQ0hfTU9ERV9WRUNUT1IQAhIXChNTRUFSQ0hfTU9ERV9LRVlXT1JEEAMqTwoGRnVzaW9uEhYKEkZVU0lPTl9VTlNQRUNJRklFRBAAEhEKDUZVU0lPTl9DT05WRVgQARIaChZGVVNJT05fUkVDSVBST0NBTF9SQU5LEAIqlwEKC0NvbmZpZ0xheWVyEhwKGENPTkZJR19MQVlFUl9VTlNQRUNJRklFRBAAEhkKFUNPTkZJR19MQVlFUl9CVUlMVF9JThABEhcKE0NPTkZJR19MQVlFUl9URU5BTlQQAhIfChtDT05GSUdfTEFZRVJfS05PV0xFREdFX0JBU0UQAxIVChFDT05GSUdfTEFZRVJfQ0FMTBAEQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM");
 
 /**
  * Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
@@ -32,6 +32,13 @@ export type Config = Message<"granary.v1.Config"> & {
    * @generated from field: granary.v1.EmbeddingConfig embedding = 2;
    */
   embedding?: EmbeddingConfig;
+
+  /**
+   * How the chat assistant behaves.
+   *
+   * @generated from field: granary.v1.AssistantConfig assistant = 200;
+   */
+  assistant?: AssistantConfig;
 
   /**
    * How searches retrieve and rank chunks.
@@ -100,6 +107,41 @@ export const ChunkingConfigSchema: GenMessage<ChunkingConfig> = /*@__PURE__*/
   messageDesc(file_granary_v1_config, 1);
 
 /**
+ * Settings of the chat assistant. They are not part of SearchResponse.applied.
+ *
+ * @generated from message granary.v1.AssistantConfig
+ */
+export type AssistantConfig = Message<"granary.v1.AssistantConfig"> & {
+  /**
+   * Instructions that the LLM gets with every question (a system prompt), such as its role and tone.
+   *
+   * @generated from field: optional string instructions = 1;
+   */
+  instructions?: string;
+
+  /**
+   * The text that an empty chat shows.
+   *
+   * @generated from field: optional string greeting = 2;
+   */
+  greeting?: string;
+
+  /**
+   * The questions that an empty chat offers, one per line.
+   *
+   * @generated from field: optional string starter_questions = 3;
+   */
+  starterQuestions?: string;
+};
+
+/**
+ * Describes the message granary.v1.AssistantConfig.
+ * Use `create(AssistantConfigSchema)` to create a new message.
+ */
+export const AssistantConfigSchema: GenMessage<AssistantConfig> = /*@__PURE__*/
+  messageDesc(file_granary_v1_config, 2);
+
+/**
  * Embedding settings.
  *
  * @generated from message granary.v1.EmbeddingConfig
@@ -120,7 +162,7 @@ export type EmbeddingConfig = Message<"granary.v1.EmbeddingConfig"> & {
  * Use `create(EmbeddingConfigSchema)` to create a new message.
  */
 export const EmbeddingConfigSchema: GenMessage<EmbeddingConfig> = /*@__PURE__*/
-  messageDesc(file_granary_v1_config, 2);
+  messageDesc(file_granary_v1_config, 3);
 
 /**
  * Retrieval settings.
@@ -253,7 +295,7 @@ export type RetrievalConfig = Message<"granary.v1.RetrievalConfig"> & {
  * Use `create(RetrievalConfigSchema)` to create a new message.
  */
 export const RetrievalConfigSchema: GenMessage<RetrievalConfig> = /*@__PURE__*/
-  messageDesc(file_granary_v1_config, 3);
+  messageDesc(file_granary_v1_config, 4);
 
 /**
  * A resolved configuration: the value of every setting and the layer it comes from.
@@ -293,7 +335,7 @@ export type EffectiveConfig = Message<"granary.v1.EffectiveConfig"> & {
  * Use `create(EffectiveConfigSchema)` to create a new message.
  */
 export const EffectiveConfigSchema: GenMessage<EffectiveConfig> = /*@__PURE__*/
-  messageDesc(file_granary_v1_config, 4);
+  messageDesc(file_granary_v1_config, 5);
 
 /**
  * The retrieval method of a search.

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/quality.proto.
  */
 export const file_granary_v1_quality: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iSwogRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDwoHcXVlcmllcxgCIAMoCSIjCiFEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2UiagoMVGVzdFF1ZXN0aW9uEgoKAmlkGAEgASgJEg0KBXF1ZXJ5GAIgASgJEi8KCWRvY3VtZW50cxgDIAMoCzIcLmdyYW5hcnkudjEuRXhwZWN0ZWREb2N1bWVudBIOCgZwaHJhc2UYBCABKAkiRQoQRXhwZWN0ZWREb2N1bWVudBIKCgJpZBgBIAEoCRIUCgxkaXNwbGF5X25hbWUYAiABKAkSDwoHZGVsZXRlZBgDIAEoCCIyChhMaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkicgoZTGlzdFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbhIQCghyZXZpc2lvbhgCIAEoAxIWCg5xdWVzdGlvbnNfaGFzaBgDIAEoCSI1ChtTdWdnZXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkiSwocU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiJyChdTZXRUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIrCglxdWVzdGlvbnMYAiADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIkcKGFNldFRlc3RRdWVzdGlvbnNSZXNwb25zZRIrCglxdWVzdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiJVChpEZWxldGVUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRILCgNpZHMYAiADKAkSEgoKcmVxdWVzdF9pZBgDIAEoCSIdChtEZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UitAMKB1Rlc3RSdW4SDgoGbnVtYmVyGAEgASgFEg0KBWxhYmVsGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghyZXZpc2lvbhgEIAEoAxIuCglyZXRyaWV2YWwYBSABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxINCgVtb2RlbBgGIAEoCRIWCg5xdWVzdGlvbnNfaGFzaBgHIAEoCRIWCg5xdWVzdGlvbl9jb3VudBgIIAEoBRIQCghoaXRfcmF0ZRgJIAEoARIWCg5maXJzdF9oaXRfcmF0ZRgKIAEoARIRCgltZWFuX3JhbmsYCyABKAESHAoUbWVhbl9yZWNpcHJvY2FsX3JhbmsYDCABKAESFgoOZmFsbGJhY2tfY291bnQYDSABKAUSEQoJdW5zZXR0bGVkGA4gASgIEicKB3Jlc3VsdHMYDyADKAsyFi5ncmFuYXJ5LnYxLlRlc3RSZXN1bHQSKQoHYW5zd2VycxjAAiABKAsyFy5ncmFuYXJ5LnYxLkFuc3dlclNjb3JlIlkKClRlc3RSZXN1bHQSEwoLcXVlc3Rpb25faWQYASABKAkSDAoEcmFuaxgCIAEoBRIoCgZhbnN3ZXIYwAIgASgLMhcuZ3JhbmFyeS52MS5BbnN3ZXJTY29yZSKBAQoUQ3JlYXRlVGVzdFJ1blJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSLgoJcmV0cmlldmFsGAIgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSEgoKcmVxdWVzdF9pZBgDIAEoCRINCgVsYWJlbBgEIAEoCSI5ChVDcmVhdGVUZXN0UnVuUmVzcG9uc2USIAoDcnVuGAEgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuIi0KE0xpc3RUZXN0UnVuc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkiOQoUTGlzdFRlc3RSdW5zUmVzcG9uc2USIQoEcnVucxgBIAMoCzITLmdyYW5hcnkudjEuVGVzdFJ1biI7ChFHZXRUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIOCgZudW1iZXIYAiABKAUiNgoSR2V0VGVzdFJ1blJlc3BvbnNlEiAKA3J1bhgBIAEoCzITLmdyYW5hcnkudjEuVGVzdFJ1biKFAQoLQW5zd2VyU2NvcmUSGAoQcGhyYXNlc19leHBlY3RlZBgBIAEoBRIXCg9waHJhc2VzX3ByZXNlbnQYAiABKAUSGgoSZG9jdW1lbnRzX2V4cGVjdGVkGAMgASgFEhcKD2RvY3VtZW50c19jaXRlZBgEIAEoBRIOCgZ0b2tlbnMYBSABKAMimAEKElRlc3RBbnN3ZXJzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxINCgVsYWJlbBgDIAEoCRIrCglxdWVzdGlvbnMYBCADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiKIAQoTVGVzdEFuc3dlcnNSZXNwb25zZRIoCgZyZXN1bHQYASABKAsyFi5ncmFuYXJ5LnYxLlRlc3RSZXN1bHRIABIiCgNydW4YAiABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW5IABINCgVxdWVyeRgDIAEoCRIMCgR0ZXh0GAQgASgJQgYKBGl0ZW0y3wgKDlF1YWxpdHlTZXJ2aWNlElYKDEdldEFuYWx5dGljcxIfLmdyYW5hcnkudjEuR2V0QW5hbHl0aWNzUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0QW5hbHl0aWNzUmVzcG9uc2UiA5ACARJ3ChdMaXN0VW5hbnN3ZXJlZFF1ZXN0aW9ucxIqLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0GisuZ3JhbmFyeS52MS5MaXN0VW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESfQoZRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9ucxIsLmdyYW5hcnkudjEuRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1JlcXVlc3QaLS5ncmFuYXJ5LnYxLkRlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAICEmUKEUxpc3RUZXN0UXVlc3Rpb25zEiQuZ3JhbmFyeS52MS5MaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJS5ncmFuYXJ5LnYxLkxpc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACARJuChRTdWdnZXN0VGVzdFF1ZXN0aW9ucxInLmdyYW5hcnkudjEuU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiguZ3JhbmFyeS52MS5TdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESYgoQU2V0VGVzdFF1ZXN0aW9ucxIjLmdyYW5hcnkudjEuU2V0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJC5ncmFuYXJ5LnYxLlNldFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAICEmsKE0RlbGV0ZVRlc3RRdWVzdGlvbnMSJi5ncmFuYXJ5LnYxLkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0GicuZ3JhbmFyeS52MS5EZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJZCg1DcmVhdGVUZXN0UnVuEiAuZ3JhbmFyeS52MS5DcmVhdGVUZXN0UnVuUmVxdWVzdBohLmdyYW5hcnkudjEuQ3JlYXRlVGVzdFJ1blJlc3BvbnNlIgOQAgISUAoLVGVzdEFuc3dlcnMSHi5ncmFuYXJ5LnYxLlRlc3RBbnN3ZXJzUmVxdWVzdBofLmdyYW5hcnkudjEuVGVzdEFuc3dlcnNSZXNwb25zZTABElYKDExpc3RUZXN0UnVucxIfLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVzcG9uc2UiA5ACARJQCgpHZXRUZXN0UnVuEh0uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVxdWVzdBoeLmdyYW5hcnkudjEuR2V0VGVzdFJ1blJlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
+  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iXwoNRnJlcXVlbnRRdWVyeRINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxItCglsYXN0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIjQKGkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIkkKG0xpc3RGcmVxdWVudFF1ZXJpZXNSZXNwb25zZRIqCgdxdWVyaWVzGAEgAygLMhkuZ3JhbmFyeS52MS5GcmVxdWVudFF1ZXJ5IksKIERlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg8KB3F1ZXJpZXMYAiADKAkiIwohRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlImoKDFRlc3RRdWVzdGlvbhIKCgJpZBgBIAEoCRINCgVxdWVyeRgCIAEoCRIvCglkb2N1bWVudHMYAyADKAsyHC5ncmFuYXJ5LnYxLkV4cGVjdGVkRG9jdW1lbnQSDgoGcGhyYXNlGAQgASgJIkUKEEV4cGVjdGVkRG9jdW1lbnQSCgoCaWQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEg8KB2RlbGV0ZWQYAyABKAgiMgoYTGlzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJInIKGUxpc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2USKwoJcXVlc3Rpb25zGAEgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24SEAoIcmV2aXNpb24YAiABKAMSFgoOcXVlc3Rpb25zX2hhc2gYAyABKAkiNQobU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIksKHFN1Z2dlc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2USKwoJcXVlc3Rpb25zGAEgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24icgoXU2V0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSKwoJcXVlc3Rpb25zGAIgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24SEgoKcmVxdWVzdF9pZBgDIAEoCSJHChhTZXRUZXN0UXVlc3Rpb25zUmVzcG9uc2USKwoJcXVlc3Rpb25zGAEgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24iVQoaRGVsZXRlVGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSCwoDaWRzGAIgAygJEhIKCnJlcXVlc3RfaWQYAyABKAkiHQobRGVsZXRlVGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIrQDCgdUZXN0UnVuEg4KBm51bWJlchgBIAEoBRINCgVsYWJlbBgCIAEoCRIvCgtjcmVhdGVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIcmV2aXNpb24YBCABKAMSLgoJcmV0cmlldmFsGAUgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDQoFbW9kZWwYBiABKAkSFgoOcXVlc3Rpb25zX2hhc2gYByABKAkSFgoOcXVlc3Rpb25fY291bnQYCCABKAUSEAoIaGl0X3JhdGUYCSABKAESFgoOZmlyc3RfaGl0X3JhdGUYCiABKAESEQoJbWVhbl9yYW5rGAsgASgBEhwKFG1lYW5fcmVjaXByb2NhbF9yYW5rGAwgASgBEhYKDmZhbGxiYWNrX2NvdW50GA0gASgFEhEKCXVuc2V0dGxlZBgOIAEoCBInCgdyZXN1bHRzGA8gAygLMhYuZ3JhbmFyeS52MS5UZXN0UmVzdWx0EikKB2Fuc3dlcnMYwAIgASgLMhcuZ3JhbmFyeS52MS5BbnN3ZXJTY29yZSJZCgpUZXN0UmVzdWx0EhMKC3F1ZXN0aW9uX2lkGAEgASgJEgwKBHJhbmsYAiABKAUSKAoGYW5zd2VyGMACIAEoCzIXLmdyYW5hcnkudjEuQW5zd2VyU2NvcmUigQEKFENyZWF0ZVRlc3RSdW5SZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEi4KCXJldHJpZXZhbBgCIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEhIKCnJlcXVlc3RfaWQYAyABKAkSDQoFbGFiZWwYBCABKAkiOQoVQ3JlYXRlVGVzdFJ1blJlc3BvbnNlEiAKA3J1bhgBIAEoCzITLmdyYW5hcnkudjEuVGVzdFJ1biItChNMaXN0VGVzdFJ1bnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIjkKFExpc3RUZXN0UnVuc1Jlc3BvbnNlEiEKBHJ1bnMYASADKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4iOwoRR2V0VGVzdFJ1blJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGbnVtYmVyGAIgASgFIjYKEkdldFRlc3RSdW5SZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4ihQEKC0Fuc3dlclNjb3JlEhgKEHBocmFzZXNfZXhwZWN0ZWQYASABKAUSFwoPcGhyYXNlc19wcmVzZW50GAIgASgFEhoKEmRvY3VtZW50c19leHBlY3RlZBgDIAEoBRIXCg9kb2N1bWVudHNfY2l0ZWQYBCABKAUSDgoGdG9rZW5zGAUgASgDIpgBChJUZXN0QW5zd2Vyc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSLgoJcmV0cmlldmFsGAIgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDQoFbGFiZWwYAyABKAkSKwoJcXVlc3Rpb25zGAQgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24iiAEKE1Rlc3RBbnN3ZXJzUmVzcG9uc2USKAoGcmVzdWx0GAEgASgLMhYuZ3JhbmFyeS52MS5UZXN0UmVzdWx0SAASIgoDcnVuGAIgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuSAASDQoFcXVlcnkYAyABKAkSDAoEdGV4dBgEIAEoCUIGCgRpdGVtMswJCg5RdWFsaXR5U2VydmljZRJWCgxHZXRBbmFseXRpY3MSHy5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1Jlc3BvbnNlIgOQAgESdwoXTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnMSKi5ncmFuYXJ5LnYxLkxpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBorLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAIBEmsKE0xpc3RGcmVxdWVudFF1ZXJpZXMSJi5ncmFuYXJ5LnYxLkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0GicuZ3JhbmFyeS52MS5MaXN0RnJlcXVlbnRRdWVyaWVzUmVzcG9uc2UiA5ACARJ9ChlEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zEiwuZ3JhbmFyeS52MS5EZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBotLmdyYW5hcnkudjEuRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISZQoRTGlzdFRlc3RRdWVzdGlvbnMSJC5ncmFuYXJ5LnYxLkxpc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBolLmdyYW5hcnkudjEuTGlzdFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAIBEm4KFFN1Z2dlc3RUZXN0UXVlc3Rpb25zEicuZ3JhbmFyeS52MS5TdWdnZXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaKC5ncmFuYXJ5LnYxLlN1Z2dlc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACARJiChBTZXRUZXN0UXVlc3Rpb25zEiMuZ3JhbmFyeS52MS5TZXRUZXN0UXVlc3Rpb25zUmVxdWVzdBokLmdyYW5hcnkudjEuU2V0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISawoTRGVsZXRlVGVzdFF1ZXN0aW9ucxImLmdyYW5hcnkudjEuRGVsZXRlVGVzdFF1ZXN0aW9uc1JlcXVlc3QaJy5ncmFuYXJ5LnYxLkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAICElkKDUNyZWF0ZVRlc3RSdW4SIC5ncmFuYXJ5LnYxLkNyZWF0ZVRlc3RSdW5SZXF1ZXN0GiEuZ3JhbmFyeS52MS5DcmVhdGVUZXN0UnVuUmVzcG9uc2UiA5ACAhJQCgtUZXN0QW5zd2VycxIeLmdyYW5hcnkudjEuVGVzdEFuc3dlcnNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5UZXN0QW5zd2Vyc1Jlc3BvbnNlMAESVgoMTGlzdFRlc3RSdW5zEh8uZ3JhbmFyeS52MS5MaXN0VGVzdFJ1bnNSZXF1ZXN0GiAuZ3JhbmFyeS52MS5MaXN0VGVzdFJ1bnNSZXNwb25zZSIDkAIBElAKCkdldFRlc3RSdW4SHS5ncmFuYXJ5LnYxLkdldFRlc3RSdW5SZXF1ZXN0Gh4uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
 
 /**
  * @generated from message granary.v1.GetAnalyticsRequest
@@ -308,6 +308,75 @@ export const ListUnansweredQuestionsResponseSchema: GenMessage<ListUnansweredQue
   messageDesc(file_granary_v1_quality, 7);
 
 /**
+ * A query and how often it was searched for. Queries are grouped as in UnansweredQuestion.
+ *
+ * @generated from message granary.v1.FrequentQuery
+ */
+export type FrequentQuery = Message<"granary.v1.FrequentQuery"> & {
+  /**
+   * The query, truncated to 512 bytes.
+   *
+   * @generated from field: string query = 1;
+   */
+  query: string;
+
+  /**
+   * Number of searches since the query entered the list.
+   *
+   * @generated from field: int64 searches = 2;
+   */
+  searches: bigint;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp last_time = 3;
+   */
+  lastTime?: Timestamp;
+};
+
+/**
+ * Describes the message granary.v1.FrequentQuery.
+ * Use `create(FrequentQuerySchema)` to create a new message.
+ */
+export const FrequentQuerySchema: GenMessage<FrequentQuery> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 8);
+
+/**
+ * @generated from message granary.v1.ListFrequentQueriesRequest
+ */
+export type ListFrequentQueriesRequest = Message<"granary.v1.ListFrequentQueriesRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+};
+
+/**
+ * Describes the message granary.v1.ListFrequentQueriesRequest.
+ * Use `create(ListFrequentQueriesRequestSchema)` to create a new message.
+ */
+export const ListFrequentQueriesRequestSchema: GenMessage<ListFrequentQueriesRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 9);
+
+/**
+ * @generated from message granary.v1.ListFrequentQueriesResponse
+ */
+export type ListFrequentQueriesResponse = Message<"granary.v1.ListFrequentQueriesResponse"> & {
+  /**
+   * @generated from field: repeated granary.v1.FrequentQuery queries = 1;
+   */
+  queries: FrequentQuery[];
+};
+
+/**
+ * Describes the message granary.v1.ListFrequentQueriesResponse.
+ * Use `create(ListFrequentQueriesResponseSchema)` to create a new message.
+ */
+export const ListFrequentQueriesResponseSchema: GenMessage<ListFrequentQueriesResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 10);
+
+/**
  * @generated from message granary.v1.DeleteUnansweredQuestionsRequest
  */
 export type DeleteUnansweredQuestionsRequest = Message<"granary.v1.DeleteUnansweredQuestionsRequest"> & {
@@ -329,7 +398,7 @@ export type DeleteUnansweredQuestionsRequest = Message<"granary.v1.DeleteUnanswe
  * Use `create(DeleteUnansweredQuestionsRequestSchema)` to create a new message.
  */
 export const DeleteUnansweredQuestionsRequestSchema: GenMessage<DeleteUnansweredQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 8);
+  messageDesc(file_granary_v1_quality, 11);
 
 /**
  * @generated from message granary.v1.DeleteUnansweredQuestionsResponse
@@ -342,7 +411,7 @@ export type DeleteUnansweredQuestionsResponse = Message<"granary.v1.DeleteUnansw
  * Use `create(DeleteUnansweredQuestionsResponseSchema)` to create a new message.
  */
 export const DeleteUnansweredQuestionsResponseSchema: GenMessage<DeleteUnansweredQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 9);
+  messageDesc(file_granary_v1_quality, 12);
 
 /**
  * A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
@@ -383,7 +452,7 @@ export type TestQuestion = Message<"granary.v1.TestQuestion"> & {
  * Use `create(TestQuestionSchema)` to create a new message.
  */
 export const TestQuestionSchema: GenMessage<TestQuestion> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 10);
+  messageDesc(file_granary_v1_quality, 13);
 
 /**
  * @generated from message granary.v1.ExpectedDocument
@@ -416,7 +485,7 @@ export type ExpectedDocument = Message<"granary.v1.ExpectedDocument"> & {
  * Use `create(ExpectedDocumentSchema)` to create a new message.
  */
 export const ExpectedDocumentSchema: GenMessage<ExpectedDocument> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 11);
+  messageDesc(file_granary_v1_quality, 14);
 
 /**
  * @generated from message granary.v1.ListTestQuestionsRequest
@@ -435,7 +504,7 @@ export type ListTestQuestionsRequest = Message<"granary.v1.ListTestQuestionsRequ
  * Use `create(ListTestQuestionsRequestSchema)` to create a new message.
  */
 export const ListTestQuestionsRequestSchema: GenMessage<ListTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 12);
+  messageDesc(file_granary_v1_quality, 15);
 
 /**
  * @generated from message granary.v1.ListTestQuestionsResponse
@@ -464,7 +533,7 @@ export type ListTestQuestionsResponse = Message<"granary.v1.ListTestQuestionsRes
  * Use `create(ListTestQuestionsResponseSchema)` to create a new message.
  */
 export const ListTestQuestionsResponseSchema: GenMessage<ListTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 13);
+  messageDesc(file_granary_v1_quality, 16);
 
 /**
  * @generated from message granary.v1.SuggestTestQuestionsRequest
@@ -483,7 +552,7 @@ export type SuggestTestQuestionsRequest = Message<"granary.v1.SuggestTestQuestio
  * Use `create(SuggestTestQuestionsRequestSchema)` to create a new message.
  */
 export const SuggestTestQuestionsRequestSchema: GenMessage<SuggestTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 14);
+  messageDesc(file_granary_v1_quality, 17);
 
 /**
  * @generated from message granary.v1.SuggestTestQuestionsResponse
@@ -502,7 +571,7 @@ export type SuggestTestQuestionsResponse = Message<"granary.v1.SuggestTestQuesti
  * Use `create(SuggestTestQuestionsResponseSchema)` to create a new message.
  */
 export const SuggestTestQuestionsResponseSchema: GenMessage<SuggestTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 15);
+  messageDesc(file_granary_v1_quality, 18);
 
 /**
  * @generated from message granary.v1.SetTestQuestionsRequest
@@ -533,7 +602,7 @@ export type SetTestQuestionsRequest = Message<"granary.v1.SetTestQuestionsReques
  * Use `create(SetTestQuestionsRequestSchema)` to create a new message.
  */
 export const SetTestQuestionsRequestSchema: GenMessage<SetTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 16);
+  messageDesc(file_granary_v1_quality, 19);
 
 /**
  * @generated from message granary.v1.SetTestQuestionsResponse
@@ -552,7 +621,7 @@ export type SetTestQuestionsResponse = Message<"granary.v1.SetTestQuestionsRespo
  * Use `create(SetTestQuestionsResponseSchema)` to create a new message.
  */
 export const SetTestQuestionsResponseSchema: GenMessage<SetTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 17);
+  messageDesc(file_granary_v1_quality, 20);
 
 /**
  * @generated from message granary.v1.DeleteTestQuestionsRequest
@@ -583,7 +652,7 @@ export type DeleteTestQuestionsRequest = Message<"granary.v1.DeleteTestQuestions
  * Use `create(DeleteTestQuestionsRequestSchema)` to create a new message.
  */
 export const DeleteTestQuestionsRequestSchema: GenMessage<DeleteTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 18);
+  messageDesc(file_granary_v1_quality, 21);
 
 /**
  * @generated from message granary.v1.DeleteTestQuestionsResponse
@@ -596,7 +665,7 @@ export type DeleteTestQuestionsResponse = Message<"granary.v1.DeleteTestQuestion
  * Use `create(DeleteTestQuestionsResponseSchema)` to create a new message.
  */
 export const DeleteTestQuestionsResponseSchema: GenMessage<DeleteTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 19);
+  messageDesc(file_granary_v1_quality, 22);
 
 /**
  * The results of evaluating the test questions at one revision with one set of retrieval settings.
@@ -718,7 +787,7 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
  * Use `create(TestRunSchema)` to create a new message.
  */
 export const TestRunSchema: GenMessage<TestRun> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 20);
+  messageDesc(file_granary_v1_quality, 23);
 
 /**
  * @generated from message granary.v1.TestResult
@@ -749,7 +818,7 @@ export type TestResult = Message<"granary.v1.TestResult"> & {
  * Use `create(TestResultSchema)` to create a new message.
  */
 export const TestResultSchema: GenMessage<TestResult> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 21);
+  messageDesc(file_granary_v1_quality, 24);
 
 /**
  * @generated from message granary.v1.CreateTestRunRequest
@@ -789,7 +858,7 @@ export type CreateTestRunRequest = Message<"granary.v1.CreateTestRunRequest"> & 
  * Use `create(CreateTestRunRequestSchema)` to create a new message.
  */
 export const CreateTestRunRequestSchema: GenMessage<CreateTestRunRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 22);
+  messageDesc(file_granary_v1_quality, 25);
 
 /**
  * @generated from message granary.v1.CreateTestRunResponse
@@ -806,7 +875,7 @@ export type CreateTestRunResponse = Message<"granary.v1.CreateTestRunResponse"> 
  * Use `create(CreateTestRunResponseSchema)` to create a new message.
  */
 export const CreateTestRunResponseSchema: GenMessage<CreateTestRunResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 23);
+  messageDesc(file_granary_v1_quality, 26);
 
 /**
  * @generated from message granary.v1.ListTestRunsRequest
@@ -825,7 +894,7 @@ export type ListTestRunsRequest = Message<"granary.v1.ListTestRunsRequest"> & {
  * Use `create(ListTestRunsRequestSchema)` to create a new message.
  */
 export const ListTestRunsRequestSchema: GenMessage<ListTestRunsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 24);
+  messageDesc(file_granary_v1_quality, 27);
 
 /**
  * @generated from message granary.v1.ListTestRunsResponse
@@ -842,7 +911,7 @@ export type ListTestRunsResponse = Message<"granary.v1.ListTestRunsResponse"> & 
  * Use `create(ListTestRunsResponseSchema)` to create a new message.
  */
 export const ListTestRunsResponseSchema: GenMessage<ListTestRunsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 25);
+  messageDesc(file_granary_v1_quality, 28);
 
 /**
  * @generated from message granary.v1.GetTestRunRequest
@@ -866,7 +935,7 @@ export type GetTestRunRequest = Message<"granary.v1.GetTestRunRequest"> & {
  * Use `create(GetTestRunRequestSchema)` to create a new message.
  */
 export const GetTestRunRequestSchema: GenMessage<GetTestRunRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 26);
+  messageDesc(file_granary_v1_quality, 29);
 
 /**
  * @generated from message granary.v1.GetTestRunResponse
@@ -883,7 +952,7 @@ export type GetTestRunResponse = Message<"granary.v1.GetTestRunResponse"> & {
  * Use `create(GetTestRunResponseSchema)` to create a new message.
  */
 export const GetTestRunResponseSchema: GenMessage<GetTestRunResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 27);
+  messageDesc(file_granary_v1_quality, 30);
 
 /**
  * The score of one answer, or the sum over a test run.
@@ -932,7 +1001,7 @@ export type AnswerScore = Message<"granary.v1.AnswerScore"> & {
  * Use `create(AnswerScoreSchema)` to create a new message.
  */
 export const AnswerScoreSchema: GenMessage<AnswerScore> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 28);
+  messageDesc(file_granary_v1_quality, 31);
 
 /**
  * @generated from message granary.v1.TestAnswersRequest
@@ -972,7 +1041,7 @@ export type TestAnswersRequest = Message<"granary.v1.TestAnswersRequest"> & {
  * Use `create(TestAnswersRequestSchema)` to create a new message.
  */
 export const TestAnswersRequestSchema: GenMessage<TestAnswersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 29);
+  messageDesc(file_granary_v1_quality, 32);
 
 /**
  * @generated from message granary.v1.TestAnswersResponse
@@ -1017,7 +1086,7 @@ export type TestAnswersResponse = Message<"granary.v1.TestAnswersResponse"> & {
  * Use `create(TestAnswersResponseSchema)` to create a new message.
  */
 export const TestAnswersResponseSchema: GenMessage<TestAnswersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 30);
+  messageDesc(file_granary_v1_quality, 33);
 
 /**
  * Search analytics and relevance evaluation for a knowledge base.
@@ -1047,8 +1116,18 @@ export const QualityService: GenService<{
     output: typeof ListUnansweredQuestionsResponseSchema;
   },
   /**
-   * Removes queries from the list of unanswered questions. Queries that are not on the list are
-   * ignored.
+   * Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
+   *
+   * @generated from rpc granary.v1.QualityService.ListFrequentQueries
+   */
+  listFrequentQueries: {
+    methodKind: "unary";
+    input: typeof ListFrequentQueriesRequestSchema;
+    output: typeof ListFrequentQueriesResponseSchema;
+  },
+  /**
+   * Removes queries from the lists of unanswered questions and of frequent queries. Unknown
+   * queries are ignored.
    *
    * @generated from rpc granary.v1.QualityService.DeleteUnansweredQuestions
    */

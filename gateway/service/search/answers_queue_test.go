@@ -1,0 +1,61 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+func TestQuestionsWaitInOrderAndNoVisitorTakesAllSlots_M5(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, positions := &answerQueue{slots: 2}, make([]int, 5+maxWaitingPerUser)
+		var leave []context.CancelFunc
+		ask := func(user string) {
+			ctx, cancel := context.WithCancel(t.Context())
+			position := &positions[len(leave)]
+			leave = append(leave, cancel)
+			go func() {
+				if release, err := q.acquire(ctx, "acme", user, func(p int) error { *position = p; return nil }); err == nil {
+					*position = 0
+					<-ctx.Done()
+					release()
+				}
+				*position = -1
+			}()
+			synctest.Wait()
+		}
+		expect := func(want string) {
+			t.Helper()
+			if synctest.Wait(); fmt.Sprint(positions[:5]) != want {
+				t.Fatalf("positions %v, want %s", positions, want)
+			}
+		}
+		for _, user := range []string{"ada", "ada", "bob", "eve", ""} {
+			ask(user)
+		}
+		expect("[0 1 0 2 3]")
+		leave[2]()
+		expect("[0 1 -1 0 2]")
+		leave[1]()
+		expect("[0 -1 -1 0 1]")
+		for range maxWaitingPerUser {
+			ask("ada")
+		}
+		for user, want := range map[string]time.Duration{"ada": 0, "bob": silentWait} {
+			start := time.Now()
+			if _, err := q.acquire(t.Context(), "acme", user, nil); !kb.Is(err, kb.ReasonAnswersBusy) || time.Since(start) != want {
+				t.Errorf("%s: %v after %s", user, err, time.Since(start))
+			}
+		}
+		for _, cancel := range leave {
+			cancel()
+		}
+		if synctest.Wait(); len(q.tenants) > 0 {
+			t.Errorf("left in the queue: %v", q.tenants)
+		}
+	})
+}

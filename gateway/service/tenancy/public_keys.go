@@ -1,0 +1,35 @@
+package tenancy
+
+import (
+	"cmp"
+	"context"
+
+	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// CreatePublicKey implements the service.
+func (s access) CreatePublicKey(ctx context.Context, req *v1.CreatePublicKeyRequest) (*v1.CreatePublicKeyResponse, error) {
+	if s.cfg.CheckScopeFilter == nil {
+		return nil, kb.Errorf(kb.CodeUnimplemented, kb.ReasonUnknownOperation, "Public keys are not enabled on this server.")
+	}
+	k, err := s.Auth.NewKey(caller.FromContext(ctx).Principal.Tenant) // only its id is used
+	if err := cmp.Or(err, checkOrigins("limits", req.GetLimits().GetAllowedOrigins()), s.cfg.CheckScopeFilter(req.GetFilter())); err != nil {
+		return nil, err
+	}
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreatePublicKey{
+		CreatePublicKey: &nodev1.CreatePublicKey{Request: req, Id: k.ID}}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.CreatePublicKeyResponse{ApiKey: reply.GetKey()}, rpc.Check(reply.GetKey(), err)
+}
+
+// UpdatePublicKey implements the service.
+func (s access) UpdatePublicKey(ctx context.Context, req *v1.UpdatePublicKeyRequest) (*v1.UpdatePublicKeyResponse, error) {
+	if err := checkOrigins("limits", req.GetLimits().GetAllowedOrigins()); err != nil {
+		return nil, err
+	}
+	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdatePublicKey{UpdatePublicKey: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.UpdatePublicKeyResponse{ApiKey: reply.GetKey()}, rpc.Check(reply.GetKey(), err)
+}
