@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 const { GRANARY_SERVER: granary = "http://127.0.0.1:8080", GRANARY_TOKEN: apiKey, PORT: port = 3000 } = process.env;
 const groupsOf = new Map([["ada", ["finance"]], ["bob", ["support"]]]);
 const file = (name) => readFileSync(new URL(name, import.meta.url), "utf8").replace("{granary}", granary);
-const policy = `default-src 'none'; script-src ${granary}/widget.js; connect-src 'self' ${granary}; style-src 'self'; require-trusted-types-for 'script'`;
+const policy = `default-src 'none'; script-src ${granary}; connect-src 'self' ${granary}; style-src 'self'; require-trusted-types-for 'script'`;
 
 async function createToken(user) {
   const scope = { knowledgeBases: ["handbook"], user, groups: groupsOf.get(user), allowedOrigins: [origin()] };

@@ -19,7 +19,7 @@ function componentStyles(): Plugin {
   };
 }
 
-/** Adds to the list of licences what pdf.js carries of others. */
+/** Adds to the list of licences what pdf.js carries of others, and Temml, which is built separately. */
 function innerLicences(): Plugin {
   const text = (file: string): string => readFileSync(resolve(here, "node_modules/pdfjs-dist", file), "utf8");
   return {
@@ -35,6 +35,7 @@ function innerLicences(): Plugin {
           text: text("wasm/LICENSE_OPENJPEG") + text("wasm/LICENSE_PDFJS_OPENJPEG"),
         },
         { name: "core-js in pdf.js", identifier: "MIT" },
+        { name: "temml", identifier: "MIT", text: text("../temml/LICENSE") },
       ];
       writeFileSync(list, JSON.stringify(all, null, 2));
     },

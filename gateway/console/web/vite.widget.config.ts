@@ -1,19 +1,32 @@
-import { defineConfig } from "vite";
+import { defineConfig, type LibraryOptions } from "vite";
 
 // The widget is one classic script with a fixed name, which any page can load without CORS.
-export default defineConfig({
-  build: {
-    outDir: "../dist",
-    emptyOutDir: false,
-    reportCompressedSize: false,
-    // The first versions with light-dark(), which must stay as it is to follow the page's colour scheme.
-    cssTarget: ["chrome123", "firefox121", "safari17.5"],
-    lib: { entry: "src/widget/main.ts", formats: ["iife"], name: "granaryWidget", fileName: () => "widget.js" },
-    rolldownOptions: {
-      checks: { pluginTimings: false },
-      output: {
-        postBanner: "/*! Granary widget (Apache-2.0). Includes marked (MIT, https://github.com/markedjs/marked). */",
+const widget: LibraryOptions = {
+  entry: "src/widget/main.ts",
+  formats: ["iife"],
+  name: "granaryWidget",
+  fileName: () => "widget.js",
+};
+// The widget and the console import this module when an answer has a formula.
+const math: LibraryOptions = { entry: "src/text/typeset.ts", formats: ["es"], fileName: () => "widget-math.js" };
+
+export default defineConfig(({ mode }) => {
+  const [lib, included] =
+    mode === "math"
+      ? [math, "Temml (MIT, https://github.com/ronkok/Temml)"]
+      : [widget, "marked (MIT, https://github.com/markedjs/marked)"];
+  return {
+    build: {
+      outDir: "../dist",
+      emptyOutDir: false,
+      reportCompressedSize: false,
+      // The first versions with light-dark(), which must stay as it is to follow the page's colour scheme.
+      cssTarget: ["chrome123", "firefox121", "safari17.5"],
+      lib,
+      rolldownOptions: {
+        checks: { pluginTimings: false },
+        output: { minify: true, postBanner: `/*! Granary widget (Apache-2.0). Includes ${included}. */` },
       },
     },
-  },
+  };
 });

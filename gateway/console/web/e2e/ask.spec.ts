@@ -4,7 +4,7 @@ import { env, expect, looksRight, markup, tabTo, test, whileAway } from "./harne
 test.beforeEach(({ admin }) =>
   admin.kb("handbook", {
     "canteen.md":
-      "# Canteen\n\n## Menu\n\nCrème brûlée 🍮 comes with the soup on Fridays. Lunch is served from noon to two.",
+      "# Canteen\n\n## Menu\n\nCrème brûlée 🍮 comes with the soup on Fridays. Lunch is served from **noon** to two.",
     "travel.md": "# Travel\n\nTrain tickets are paid back within ten days. Flights need approval.",
     "markup.txt": `Alphabet soup, as some people spell it in a text: ${markup}`,
   }),
@@ -23,6 +23,9 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
   await expect(hit.locator("mark")).toHaveText(["soup", "Fridays"]);
   await expect(hit.getByText("Menu")).toHaveText("Canteen › Menu");
   await expect(hit).not.toContainText("#");
+  await expect(hit.locator("strong")).toHaveText("noon");
+  await page.setViewportSize({ width: 390, height: 664 });
+  await expect(hit.locator("mark").first()).toBeInViewport();
   await expect(hit.getByRole("img", { name: "Text" })).toBeVisible();
   await expect(hit).toContainText(/Score 0\.\d+ · keyword 0\.\d+ .* semantic 0\.\d+/);
   await expect(page.getByRole("article", { name: "Hit 2" })).toContainText(markup);
@@ -60,6 +63,7 @@ test("L5: several knowledge bases are searched with a recency boost, page by pag
 test("N3: a search as of a revision does not find what came later @long", async ({ page, open }) => {
   await open("/kbs/handbook/ask?q=soup"); // the address of earlier releases
   await expect(page.getByRole("article")).toHaveCount(3);
+  await page.getByRole("button", { name: "Options" }).click();
   await page.getByLabel("As of revision").fill("1");
   await page.keyboard.press("Enter");
   await expect(page.getByText("No results")).toBeVisible();
@@ -67,7 +71,7 @@ test("N3: a search as of a revision does not find what came later @long", async 
   await page.keyboard.press("Enter");
   await expect(page.getByRole("alert")).toContainText("REVISION_NOT_REACHED");
   await page.getByRole("link", { name: "Chat" }).click();
-  await expect(page.getByText("provider: ollama")).toBeVisible();
+  await expect(page.getByText("granary serve --dev --llm-provider ollama")).toBeVisible();
 });
 
 test("J1: two settings stand side by side, and a wrong filter says why @long", async ({ page, open }) => {

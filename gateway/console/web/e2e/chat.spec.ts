@@ -6,7 +6,7 @@ import type { Page } from "@playwright/test";
 import { type Caller, env, expect, isolatedTest, looksRight, markup, root, Server, test } from "./harness";
 import { findViolations } from "./harness/axe";
 import { button } from "./harness/controls";
-import { Model } from "./harness/model";
+import { cite, Model } from "./harness/model";
 
 const limits = {
   finance: "Hotels are refunded up to 240 euros a night.",
@@ -58,12 +58,6 @@ test.afterAll(async () => {
   await server.remove();
   model.stop();
 });
-
-/** Cites a sentence of the prompt by the number of its passage. */
-function cite(prompt: string, sentence: string): string {
-  const before = prompt.slice(0, prompt.indexOf(sentence));
-  return `${sentence} [${[...before.matchAll(/ passage (\d+):/g)].at(-1)?.[1]}]`;
-}
 
 /** Repeats each limit that the prompt has, so that a leak would show. The rest waits for `released`. */
 async function* repeatLimits(prompt: string, released?: Promise<void>): AsyncGenerator<string> {
@@ -117,9 +111,33 @@ test("L3 J1: the console's chat streams, opens a citation beside it, and sends t
   await expect(page.locator("pre").first()).toContainText('layout="floating"');
   await button(page, "Help").click();
   await page.getByRole("combobox", { name: "Search" }).fill("hotels");
-  await page.keyboard.press("Enter");
-  await expect(page.getByRole("list", { name: "Results" }).getByRole("listitem")).toHaveText([/Booking trips/]);
+  await expect(page.getByRole("listbox").getByRole("group")).toHaveText([/Booking trips/]);
   await looksRight(page, "widget-floating");
+});
+
+test("L6: the console and the widget show research steps, formulas and unsupported figures @long", async ({
+  page,
+  open,
+}) => {
+  const call = { index: 0, id: "1", function: { name: "query", arguments: '{"query": "train booking"}' } };
+  await open("/kbs/handbook/chat", { tenant: owner });
+  for (const view of ["chat", "widget"]) {
+    const replies = [{ tool_calls: [call] }, "DONE [1]", "It takes 977 days [1].\n\n$$\nt = \\sqrt{x_1}\n$$ [1]"];
+    model.answer = () => replies.splice(0, 1);
+    if (view === "widget") {
+      await page.getByRole("link", { name: "Widget" }).click();
+      await page.getByRole("combobox", { name: "Search" }).focus();
+      await button(page, "Chat").click();
+    }
+    await page.getByRole("switch", { name: "Research" }).press("Space");
+    await ask(page, "How do I book hotels?");
+    const log = page.getByRole("log");
+    await expect(log).toContainText("Not in the source: 977");
+    await expect(log.locator("msqrt")).toBeVisible();
+    await log.getByText("Research steps").click();
+    await expect(log.getByText("train booking")).toBeVisible();
+    await looksRight(page, `${view}-research`);
+  }
 });
 
 /** Runs examples/widget, which is on another origin and has a strict content security policy. */
@@ -149,15 +167,12 @@ isolatedTest(
       const release = pauseModel();
       await page.goto(`${url}/sign-in/ada`);
       await page.getByRole("combobox").fill(question);
-      await page.keyboard.press("Enter");
-      const results = page.getByRole("list", { name: "Results" });
-      await expect(results.getByRole("listitem").filter({ hasText: limits.finance })).toContainText(
-        "Travel policy for financeHotels",
-      );
+      const results = page.getByRole("listbox", { name: "Results" });
+      await expect(results.getByRole("group", { name: "Travel policy for finance" })).toContainText(limits.finance);
       await expect(results).not.toContainText(/support|#/);
       await looksRight(page, "widget-search");
 
-      await page.getByRole("button", { name: "Ask AI" }).click();
+      await page.getByRole("option", { name: "Ask AI" }).click();
       const log = page.getByRole("log");
       await expect(log).toContainText(limits.finance);
       await expect(log).not.toContainText("which pays");
@@ -200,11 +215,19 @@ isolatedTest(
       await expect(log).toContainText(markup);
       await expect(log).toContainText(limits.support);
       await expect(log).not.toContainText(/240|finance/);
+
+      // A saved conversation is shown to its user only.
+      await page.reload();
+      await button(page, "Chat").click();
+      await expect(log).toContainText(limits.support);
+      await page.goto(`${url}/sign-in/ada`);
+      await Promise.all([page.waitForResponse("**/GetAssistant"), button(page, "Chat").click()]);
+      await expect(page.getByRole("article")).toHaveCount(0);
     });
   },
 );
 
-test("L3: without an LLM the widget is a search box, which suggests, and replaces a rejected token @long", async ({
+test("L3: without an LLM the widget is a search box, which completes a word, and replaces a rejected token @long", async ({
   page,
   admin,
 }) => {
@@ -212,8 +235,7 @@ test("L3: without an LLM the widget is a search box, which suggests, and replace
   await withExample(admin, async (url) => {
     await page.goto(url);
     const field = page.getByRole("combobox");
-    await expect(field).toBeVisible();
-    await expect(button(page, "Chat")).toHaveCount(0);
+    await Promise.all([page.waitForResponse("**/WhoAmI"), field.focus()]);
     await page.route(
       "**/*/Search",
       (route) => route.continue({ headers: { ...route.request().headers(), authorization: "Bearer grns_x.y" } }),
@@ -221,17 +243,15 @@ test("L3: without an LLM the widget is a search box, which suggests, and replace
     );
     const renewed = page.waitForRequest("**/granary-token");
     await field.fill("office");
-    await page.keyboard.press("Enter");
     await renewed;
-    await expect(page.getByRole("listitem")).toContainText(markup);
+    await expect(page.getByRole("option")).toContainText(markup);
     await expect(page.locator("mark")).toHaveText("office");
-    await field.fill("open");
-    await expect(page.getByRole("option")).toHaveText(["Opening hours"]);
+    await expect(button(page, "Chat")).toHaveCount(0);
+    await field.fill("eig");
+    await expect(page.locator("mark")).toHaveText("eight");
     expect(await findViolations(page)).toEqual([]);
-    await page.keyboard.press("ArrowDown");
     await page.keyboard.press("Enter");
-    await expect(field).toHaveValue("Opening hours");
-    await expect(page.getByRole("listbox")).toBeHidden();
+    await expect(page.getByRole("dialog")).toContainText("The office opens");
   });
 });
 

@@ -5,22 +5,22 @@ import { json } from "node:stream/consumers";
 
 /** An LLM with OpenAI's streaming API, whose answers a test writes. */
 export class Model {
-  /** Returns the parts of the answer to a prompt. */
-  answer: (prompt: string) => AsyncIterable<string> | Iterable<string> = () => [];
+  /** Returns the parts of the answer to a prompt: texts, or deltas such as tool calls. */
+  answer: (prompt: string) => AsyncIterable<string | object> | Iterable<string | object> = () => [];
   private readonly server = createServer(async (request, response) => {
     const { messages } = (await json(request)) as { messages: { content: string }[] };
     const send = (choice: object) =>
       response.write(`data: ${JSON.stringify({ model: "test", choices: [choice] })}\n\n`);
     response.writeHead(200, { "Content-Type": "text/event-stream" });
     for await (const content of this.answer(messages.map(({ content }) => content).join("\n"))) {
-      send({ delta: { content } });
+      send({ delta: typeof content === "string" ? { content } : content });
     }
     send({ delta: {}, finish_reason: "stop" });
     response.end("data: [DONE]\n\n");
   });
 
   /** Returns the `answers` section of a server's configuration. */
-  async start(): Promise<object> {
+  async start(): Promise<{ provider: string; model: string; url: string }> {
     await once(this.server.listen(0, "127.0.0.1"), "listening");
     return {
       provider: "openai",
@@ -32,4 +32,10 @@ export class Model {
   stop(): void {
     this.server.close().closeAllConnections();
   }
+}
+
+/** Cites a sentence of the prompt by the number of its passage. */
+export function cite(prompt: string, sentence: string): string {
+  const before = prompt.slice(0, prompt.indexOf(sentence));
+  return `${sentence} [${[...before.matchAll(/ passage (\d+)[:,]/g)].at(-1)?.[1]}]`;
 }

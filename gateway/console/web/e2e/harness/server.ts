@@ -1,15 +1,16 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { promisify } from "node:util";
 import { expect } from "@playwright/test";
 
 export const root = resolve(import.meta.dirname, "../../../../..");
 export const binary = process.env.CONSOLE_TEST_BINARY ?? join(root, "bin/granary");
 /** Without what would configure the program. */
 export const env: NodeJS.ProcessEnv = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("GRANARY_"))),
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(GRANARY|OPENAI|OLLAMA)_/.test(name))),
   GRANARY_MODELS_DIR: join(root, "build/no-models"),
   GOGC: "400",
 };
@@ -87,6 +88,12 @@ export class Server {
       execFileSync(binary, ["token", "issue", ...flags], { encoding: "utf8", env }).trim(),
       tenant,
     );
+  }
+
+  /** Runs the command-line client as the admin of the tenant dev, and returns its standard output and error. */
+  cli(...args: string[]): Promise<{ stdout: string; stderr: string }> {
+    const token = readFileSync(join(this.data, "dev-token"), "utf8").trim();
+    return promisify(execFile)(binary, args, { env: { ...env, GRANARY_SERVER: this.url, GRANARY_TOKEN: token } });
   }
 
   operator(): Caller {

@@ -1,12 +1,14 @@
 import { element } from "./dom";
+import { renderFormula, replaceFormulas } from "./formulas";
 import { renderMarkdown } from "./markdown";
-import { citationMark, replaceText, unmarked } from "./marks";
+import { nodeMark, replaceText, unmarked } from "./marks";
 
 /** An AnswerStatement, from protobuf or JSON. */
 export interface Statement {
   text?: string;
   citations?: { hit: number }[];
   uncited?: boolean;
+  unsupportedFigures?: string[];
 }
 
 /** The positions of the cited hits, in the order of their first citation. The reader sees them numbered from 1. */
@@ -20,31 +22,54 @@ export function answerText(statements: Statement[]): string {
   return [...text].slice(0, 16_000).join("");
 }
 
-/** Renders an answer, with the control from `cite` for each citation, and `uncited` after a statement without one. */
+/** The texts that warn of a statement. */
+export const warnings = { uncited: "(no source)", unsupported: "Not in the source:" };
+
+function warningOf({ uncited, unsupportedFigures = [] }: Statement, labels: typeof warnings): string {
+  if (uncited) return labels.uncited;
+  return unsupportedFigures.length > 0 ? `${labels.unsupported} ${unsupportedFigures.join("; ")}` : "";
+}
+
+/** Renders an answer, with the control from `cite` for each citation. `server` provides the typesetter of formulas. */
 export function renderAnswer(
   statements: Statement[],
   cite: (hit: number, number: number) => Node,
-  uncited: string,
+  server: string,
+  labels = warnings,
 ): HTMLElement {
   const order = citedHits(statements);
-  const answer = renderMarkdown(statements.map(withCitations).join(""));
+  const nodes: Node[] = [];
+  const embed = (node: Node): string => nodeMark + (nodes.push(node) - 1) + nodeMark;
+  const parts = statements.map((statement) => {
+    const { text = "", citations = [], uncited } = statement;
+    const marks = citations.map(({ hit }) => cite(hit, order.indexOf(hit) + 1));
+    const warning = warningOf(statement, labels);
+    if (warning) marks.push(element("span", { className: uncited ? "uncited" : "unsupported" }, warning));
+    const said = replaceFormulas(unmarked(text), (written) => embed(renderFormula(written, server)));
+    return withMarks(said, marks.map(embed).join(""));
+  });
+  const answer = renderMarkdown(parts.join(""));
   replaceText(answer, (text) =>
-    text.split(/\uFDD2(\d+)\uFDD2/).map((part, i) => {
-      const hit = Number(part);
-      if (i % 2 === 0) {
-        return part;
-      }
-      return hit ? cite(hit, order.indexOf(hit) + 1) : element("span", { className: "uncited" }, uncited);
-    }),
+    text.split(/\uFDD2(\d+)\uFDD2/).map((part, i) => (i % 2 ? (nodes[Number(part)] ?? "") : part)),
   );
   return answer;
 }
 
-function withCitations({ text = "", citations = [], uncited }: Statement): string {
-  const marks = (uncited ? [0] : citations.map(({ hit }) => hit)).map((hit) => citationMark + hit + citationMark);
-  const whole = unmarked(text);
+/** The answer as Markdown for the clipboard, with its warnings and numbered sources. */
+export function copyOf(statements: Statement[], source: (hit: number) => string, labels = warnings): string {
+  const order = citedHits(statements);
+  const parts = statements.map((statement) => {
+    const { text = "", citations = [], uncited } = statement;
+    const numbers = citations.map(({ hit }) => `[${order.indexOf(hit) + 1}]`).join("");
+    const warning = warningOf(statement, labels);
+    return withMarks(text, numbers + (warning && !uncited ? ` (${warning})` : warning));
+  });
+  return [parts.join("").trim(), "", ...order.map((hit, i) => `[${i + 1}] ${source(hit)}`)].join("\n").trim();
+}
+
+function withMarks(whole: string, marks: string): string {
   const said = whole.trimEnd();
   // The space ends an address or an emphasis. After a table or a code block, the marks need a paragraph.
   const [before, after] = /(```|~~~|\|)$/.test(said) ? ["\n\n", "\n\n"] : [" ", whole.slice(said.length) || " "];
-  return marks.length ? said + before + marks.join("") + after : whole;
+  return marks ? said + before + marks + after : whole;
 }

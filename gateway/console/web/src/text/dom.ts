@@ -25,3 +25,21 @@ export function webAddress(address = ""): string | undefined {
 export function externalLink(href: string, ...children: Child[]): HTMLAnchorElement {
   return element("a", { href, target: "_blank", rel: "noopener noreferrer" }, ...children);
 }
+
+/** Puts text on the clipboard, and reports whether that worked. */
+export async function copyText(text: string): Promise<boolean> {
+  try {
+    await navigator.clipboard.writeText(text);
+    return true;
+  } catch {
+    // Pages without TLS have no Clipboard API.
+    const write = (event: ClipboardEvent): void => {
+      event.clipboardData?.setData("text/plain", text);
+      event.preventDefault();
+    };
+    document.addEventListener("copy", write);
+    const copied = document.execCommand("copy");
+    document.removeEventListener("copy", write);
+    return copied;
+  }
+}

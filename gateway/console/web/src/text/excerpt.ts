@@ -9,7 +9,11 @@ export function isPlain(mediaType = ""): boolean {
 
 /** Renders a part of a document's extracted text for reading, with the cited passage marked. */
 export function renderExcerpt(before: string, cited: string, after: string, mediaType?: string): HTMLElement {
-  const text = unmarked(before) + (cited && marked(unmarked(cited))) + unmarked(after);
+  return renderMarked(unmarked(before) + (cited && marked(unmarked(cited))) + unmarked(after), mediaType);
+}
+
+/** Renders extracted text that has marks. */
+export function renderMarked(text: string, mediaType?: string): HTMLElement {
   if (isPlain(mediaType)) {
     return highlight(element("div", { className: "prose lines", dir: "auto" }, text));
   }

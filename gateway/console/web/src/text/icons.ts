@@ -8,6 +8,8 @@ export const icons = {
   stop: "M8 8h8v8H8z",
   close: "M6 6l12 12M18 6L6 18",
   restart: "M5 9.5A7.5 7.5 0 1 1 4.8 14M4.5 4.5v5h5",
+  copy: "M9 9h11v11H9zM15 9V4H4v11h5",
+  done: "M5 12l5 5 9-10",
   download: "M12 4v11M7 11l5 5 5-5M5 20h14",
   up: "M7 11v9H3v-9zM7 11l4-8a3 3 0 0 1 3 3v3h5a2 2 0 0 1 2 2.5L19.5 18.5a2 2 0 0 1-2 1.5H7",
   down: "M17 13V4h4v9zM17 13l-4 8a3 3 0 0 1-3-3v-3H5a2 2 0 0 1-2-2.5L4.5 5.5a2 2 0 0 1 2-1.5H17",

@@ -1,6 +1,9 @@
 import { Lexer, type MarkedToken, type Token, type Tokens } from "marked";
 import { type Child, element, externalLink, webAddress } from "./dom";
 
+/** The server writes the first two into answers, and documents often have the others. */
+const entities: Record<string, string> = { lt: "<", amp: "&", gt: ">", quot: '"', nbsp: "\u00A0" };
+
 /** Renders Markdown as DOM nodes. HTML stays text, an image becomes its description, and only web addresses are links. */
 export function renderMarkdown(markdown: string): HTMLElement {
   return element("div", { className: "prose", dir: "auto" }, ...render(Lexer.lex(markdown, { gfm: true })));
@@ -54,7 +57,9 @@ function renderInline(token: MarkedToken): Child | Child[] {
       return href ? externalLink(href, ...render(token.tokens)) : render(token.tokens);
     }
     case "text":
-      return token.tokens ? render(token.tokens) : token.text;
+      return token.tokens
+        ? render(token.tokens)
+        : token.text.replace(/&(\w{2,4});/g, (all, name) => entities[name] ?? all);
     case "image":
     case "escape":
       return token.text;

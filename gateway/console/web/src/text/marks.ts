@@ -1,9 +1,9 @@
 import { element } from "./dom";
 
-// Highlights and citations pass through the Markdown parser as Unicode noncharacters, which text has no use for.
+// Highlights and other nodes pass through the Markdown parser as Unicode noncharacters, which text has no use for.
 export const markStart = "\uFDD0";
 export const markEnd = "\uFDD1";
-export const citationMark = "\uFDD2";
+export const nodeMark = "\uFDD2";
 
 /** Removes the characters that would pass for marks. */
 export function unmarked(text: string): string {
@@ -35,4 +35,25 @@ export function highlight<T extends Node>(root: T): T {
     }),
   );
   return root;
+}
+
+/** The fields of a hit that say what matches. Offsets count bytes of UTF-8. */
+export interface Matched {
+  text?: string;
+  highlights?: { start?: number; end?: number }[];
+}
+
+/** Returns a range of a hit's text, with markStart and markEnd around each match. */
+export function markedText({ text, highlights = [] }: Matched, from = 0, to = Infinity): string {
+  const bytes = new TextEncoder().encode(text).subarray(0, to);
+  const part = (start: number, end?: number): string => unmarked(new TextDecoder().decode(bytes.subarray(start, end)));
+  let marked = "";
+  let at = from;
+  for (const { start = 0, end = 0 } of highlights) {
+    if (end > at && start < to) {
+      marked += part(at, start) + markStart + part(Math.max(at, start), end) + markEnd;
+      at = end;
+    }
+  }
+  return marked + part(at);
 }

@@ -22,7 +22,7 @@ export function trailOf({ headings = [] }: Source, name: string): string {
   return headings.filter((heading, i) => heading !== (headings[i - 1] ?? name)).join(" › ");
 }
 
-/** Removes the heading lines that a passage starts with, since its trail shows them, and the # signs of later ones. */
+/** Removes the heading lines that a passage starts with, since its trail shows them. */
 export function withoutHeadings(text: string, headings: string[] = []): string {
   if (headings.length === 0) {
     return text; // in plain text, # starts no heading
@@ -30,12 +30,5 @@ export function withoutHeadings(text: string, headings: string[] = []): string {
   const lines = text.split("\n");
   const bare = (line: string): string => line.replace(/^#{1,6} +/, "");
   const first = lines.findIndex((line) => line.trim() && !headings.includes(unmarked(bare(line)).trim()));
-  let fenced = false;
-  return lines
-    .slice(Math.max(0, first))
-    .map((line) => {
-      fenced = fenced !== line.startsWith("```");
-      return fenced ? line : bare(line);
-    })
-    .join("\n");
+  return lines.slice(Math.max(0, first)).join("\n");
 }

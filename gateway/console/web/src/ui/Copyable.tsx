@@ -1,40 +1,41 @@
-import { Button, Code, Group, Stack, Text } from "@mantine/core";
-import { type ReactNode, useRef, useState } from "react";
+import { Button, type ButtonProps, Code, Group, Stack, Text } from "@mantine/core";
+import { type ReactNode, useState } from "react";
+import { copyText } from "../text/dom";
 
-/** Text for another program, with a button "Copy <label>". */
-export function Copyable({ label, text }: { label: string; text: string }): ReactNode {
-  const block = useRef<HTMLElement>(null);
-  const [copied, setCopied] = useState<string>();
-  async function copy(): Promise<void> {
-    try {
-      await navigator.clipboard.writeText(text);
-      setCopied(text);
-    } catch {
-      // Pages without TLS have no clipboard of their own.
-      getSelection()?.selectAllChildren(block.current as HTMLElement);
-      setCopied(document.execCommand("copy") ? text : undefined);
-    }
-  }
+interface Props {
+  label: string;
+  text: string;
+}
+
+/** Text for another program, with a button that copies it. */
+export function Copyable({ label, text }: Props): ReactNode {
   return (
     <Stack gap={4}>
       <Group justify="space-between" wrap="nowrap">
         <Text size="sm" fw={600}>
           {label}
         </Text>
-        <Button
-          size="compact-sm"
-          variant="light"
-          flex="none"
-          aria-label={`Copy ${label}`}
-          onClick={copy}
-          onBlur={() => setCopied(undefined)}
-        >
-          <span aria-live="polite">{copied === text ? "Copied" : "Copy"}</span>
-        </Button>
+        <CopyButton label={label} text={text} size="compact-sm" variant="light" />
       </Group>
-      <Code block ref={block} className="written">
+      <Code block className="written">
         {text}
       </Code>
     </Stack>
+  );
+}
+
+/** The button "Copy <label>". */
+export function CopyButton({ label, text, ...look }: Props & ButtonProps): ReactNode {
+  const [copied, setCopied] = useState<string>();
+  return (
+    <Button
+      {...look}
+      flex="none"
+      aria-label={`Copy ${label}`}
+      onClick={async () => setCopied((await copyText(text)) ? text : undefined)}
+      onBlur={() => setCopied(undefined)}
+    >
+      <span aria-live="polite">{copied === text ? "Copied" : "Copy"}</span>
+    </Button>
   );
 }

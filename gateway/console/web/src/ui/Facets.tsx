@@ -21,7 +21,7 @@ interface Props {
 export function Facets(props: Props): ReactNode {
   const [open, setOpen] = useState(false);
   return (
-    <Stack gap="xs" align="flex-start">
+    <Stack gap="xs" align="flex-start" maw="100%">
       <Button size="compact-xs" variant="subtle" aria-expanded={open} onClick={() => setOpen(!open)}>
         {open ? "Hide facets" : "Show facets"}
       </Button>

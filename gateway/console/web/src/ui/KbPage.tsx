@@ -3,6 +3,7 @@ import { type Generation, type KnowledgeBase, KnowledgeBaseService } from "@v1/k
 import type { ReactNode } from "react";
 import { useRead } from "../api/calls";
 import { count, words } from "./format";
+import { LimitWarning } from "./LimitWarning";
 import { Loaded } from "./Loaded";
 import { Page } from "./Page";
 import { TabLinks } from "./TabLinks";
@@ -42,6 +43,7 @@ export function KbPage({ kb, actions, children }: Props): ReactNode {
         label="Knowledge base"
         tabs={Object.entries(tabs).map(([path, label]) => ({ label, to: `/kbs/${kb}/${path}` }))}
       />
+      <LimitWarning />
       <Embedding serving={base?.generations[0]} />
       <Loaded of={read}>{() => base && children(base)}</Loaded>
     </Page>

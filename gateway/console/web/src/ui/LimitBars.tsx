@@ -2,17 +2,10 @@ import { Group, Paper, Progress, Text } from "@mantine/core";
 import { type Quota, TenantService } from "@v1/tenant_pb";
 import type { ReactNode } from "react";
 import { useRead } from "../api/calls";
-import { bytes, count, idOf, words } from "./format";
+import { bytes, count, idOf } from "./format";
 import { Loaded } from "./Loaded";
+import { fullest, limitName, nearLimit, percentUsed } from "./limits";
 import { When } from "./When";
-
-const names: Record<string, string> = {
-  api_calls_per_hour: "API calls per hour",
-  vector_operations_per_minute: "Vector operations per minute",
-  storage_bytes: "Storage",
-  documents_per_knowledge_base: "Documents",
-  concurrent_processing: "Concurrent processing",
-};
 
 /** The tenant's limits. Reading them is no call that counts, so they are shown at the limit, too. */
 export function LimitBars(): ReactNode {
@@ -30,22 +23,11 @@ export function LimitBars(): ReactNode {
   );
 }
 
-/** Of a limit that each knowledge base has for itself, only the one that is nearest to it. */
-function fullest(quotas: Quota[]): Quota[] {
-  const byMetric = new Map<string, Quota>();
-  for (const quota of quotas) {
-    if (quota.used > (byMetric.get(quota.metric)?.used ?? -1)) {
-      byMetric.set(quota.metric, quota);
-    }
-  }
-  return [...byMetric.values()];
-}
-
 function Bar({ quota }: { quota: Quota }): ReactNode {
-  const name = names[quota.metric] ?? words(quota.metric);
+  const name = limitName(quota);
   const amount = quota.metric.endsWith("_bytes") ? bytes : count;
-  const percent = Math.min(100, (100 * Number(quota.used)) / Math.max(1, Number(quota.limit)));
-  const colour = percent >= 100 ? "red" : percent >= 80 ? "yellow" : "teal";
+  const percent = percentUsed(quota);
+  const colour = percent >= 100 ? "red" : percent >= nearLimit ? "yellow" : "teal";
   return (
     <div>
       <Group justify="space-between" gap={4}>

@@ -1,9 +1,10 @@
+import type { Matched } from "../text/marks";
 import type { Source } from "../text/passage";
 
 // The widget speaks Connect's JSON with fetch alone. The generated client would take most of its size budget.
 
 /** The fields of a Hit that the widget reads. JSON omits defaults, and has 64-bit numbers as strings. */
-export interface Hit extends Source {
+export interface Hit extends Source, Matched {
   version?: string;
   chunk?: number;
   start?: string;
@@ -12,7 +13,8 @@ export interface Hit extends Source {
   mediaType?: string;
   sourceUrl?: string;
   origin?: string;
-  snippetHtml?: string;
+  score?: number;
+  sections?: { start?: number; bodyStart?: number; anchor?: string }[];
 }
 
 /** What WhoAmI says of a token. */
@@ -21,7 +23,7 @@ export interface Identity {
   subject: string;
   expireTime?: string;
   answersConfigured?: boolean;
-  scope?: { knowledgeBases: string[] };
+  scope?: { knowledgeBases: string[]; research?: boolean };
 }
 
 export class ApiError extends Error {
@@ -29,10 +31,24 @@ export class ApiError extends Error {
     /** A Connect code, such as not_found. */
     readonly code: string,
     message = code,
+    /** The stable reason, such as CHAT_BUDGET_LIMIT. */
+    readonly reason = "",
   ) {
     super(message);
   }
 }
+
+interface WireError {
+  code?: string;
+  message?: string;
+  details?: { debug?: { reason?: string } }[];
+}
+
+function errorOf({ code = "unavailable", message, details }: WireError): ApiError {
+  return new ApiError(code, message, details?.find(({ debug }) => debug?.reason)?.debug?.reason);
+}
+
+export const publicKeyPrefix = "grnp_";
 
 interface Grant {
   token: string;
@@ -50,7 +66,7 @@ export class Api {
   private user?: string;
 
   constructor(
-    private readonly server: string,
+    readonly server: string,
     private readonly fetchToken: () => Promise<string>,
     /** Called when a renewed token is another user's. */
     private readonly onUserChange?: () => void,
@@ -139,10 +155,11 @@ export class Api {
     signal?: AbortSignal,
   ): Promise<Response> {
     const headers = { Authorization: `Bearer ${token}`, "Content-Type": type, "Connect-Protocol-Version": "1" };
-    const response = await fetch(`${this.server}/granary.v1.${method}`, { method: "POST", headers, body, signal });
+    // The parameter gets a public key past the CORS preflight on any site.
+    const url = `${this.server}/granary.v1.${method}${token.startsWith(publicKeyPrefix) ? "?public" : ""}`;
+    const response = await fetch(url, { method: "POST", headers, body, signal });
     if (!response.ok) {
-      const { code = "unavailable", message } = await response.json().catch(() => ({}));
-      throw new ApiError(code, message);
+      throw errorOf(await response.json().catch(() => ({})));
     }
     return response;
   }
@@ -179,7 +196,7 @@ async function* readMessages<T>(response: Response): AsyncGenerator<T> {
     const head = new DataView((await read(5)).buffer);
     const message = JSON.parse(new TextDecoder().decode(await read(head.getUint32(1))));
     if (head.getUint8(0) & endOfStream) {
-      if (message.error) throw new ApiError(message.error.code, message.error.message);
+      if (message.error) throw errorOf(message.error);
       return;
     }
     yield message;
@@ -190,7 +207,8 @@ async function* readMessages<T>(response: Response): AsyncGenerator<T> {
 export async function tokenFrom(url: string): Promise<string> {
   const response = await fetch(url, { method: "POST" });
   if (!response.ok) {
-    const code = [401, 403].includes(response.status) ? "unauthenticated" : "unavailable";
+    const code =
+      { 401: "unauthenticated", 403: "unauthenticated", 429: "resource_exhausted" }[response.status] ?? "unavailable";
     throw new ApiError(code, `${url} returned HTTP ${response.status}.`);
   }
   const body = (await response.text()).trim();

@@ -1,23 +1,18 @@
-import { answerText, citedHits, renderAnswer, type Statement } from "../text/answer";
+import { answerText } from "../text/answer";
 import { element, fill } from "../text/dom";
-import type { Hit } from "./api";
-import { type Context, fileIcon, icon, iconButton, note, opener, problem, progress, thumbs } from "./parts";
-import { caption, correctionNote, type Found } from "./search";
+import { button, type Context, icon, iconButton } from "./parts";
+import type { SavedConversation } from "./saved";
+import { type AskResponse, Turn } from "./turn";
 
-interface End {
-  outcome?: string;
-  cutShort?: boolean;
-}
-
-interface AskResponse {
-  found?: Found;
-  statement?: Statement;
-  end?: End;
+/** The response of GetAssistant. */
+export interface Assistant {
+  displayName?: string;
+  greeting?: string;
+  starterQuestions?: string[];
+  research?: boolean;
 }
 
 const historyTurns = 20;
-/** How many hits stand in for an answer that cites none. */
-const closest = 3;
 
 /** The conversation and the field for the next question. */
 export class ChatView {
@@ -26,8 +21,14 @@ export class ChatView {
   private readonly log: HTMLElement;
   private turns: Turn[] = [];
   private running = new AbortController();
+  private owner?: string;
+  private assistant: Assistant = {};
+  private readonly research = element("input", { type: "checkbox", role: "switch" });
 
-  constructor(private readonly context: Context) {
+  constructor(
+    private readonly context: Context,
+    private readonly saved: SavedConversation,
+  ) {
     const { labels } = context;
     const send = (event: Event): void => {
       event.preventDefault();
@@ -64,38 +65,57 @@ export class ChatView {
     );
     this.log = element("div", { className: "scroll", role: "log", ariaLabel: labels.chat, tabIndex: 0 });
     this.root = element("div", { className: "view chat" }, this.log, form);
-    this.clear();
+    this.welcome();
   }
 
   stop(): void {
     this.running.abort();
   }
 
+  /** Restores the saved conversation, once it is known whose chat this is. */
+  resume(owner: string): void {
+    if (this.owner) return;
+    this.owner = owner;
+    const saved = this.saved.load();
+    const earlier = saved?.owner === owner ? saved.exchanges.map((each) => new Turn(this.context, each)) : [];
+    for (const turn of earlier) turn.finish();
+    this.turns.unshift(...earlier);
+    if (earlier.length > 0) fill(this.log, ...this.turns.map(({ root }) => root));
+    this.save();
+    this.scrollToLatest();
+  }
+
+  configure(assistant: Assistant): void {
+    this.assistant = assistant;
+    this.research.defaultChecked = assistant.research ?? false;
+    if (this.turns.length === 0) this.welcome();
+  }
+
+  offerResearch(): void {
+    this.root.append(element("label", { className: "research" }, this.research, this.context.labels.research));
+  }
+
+  scrollToLatest(): void {
+    this.log.scrollTop = this.turns.at(-1)?.root.offsetTop ?? 0;
+  }
+
   async ask(question: string): Promise<void> {
     this.stop();
     this.running = new AbortController();
     const { signal } = this.running;
-    const { api, scope } = this.context;
-    this.turns = this.turns.filter(({ failed }) => !failed);
-    const history = this.turns
-      .slice(-historyTurns)
-      .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
-    const turn = new Turn(this.context, question);
-    const kept = [...this.turns, turn].map(({ root }) => root);
-    // Earlier turns stay in place, or a screen reader would read them again.
-    for (const child of [...this.log.children]) {
-      if (!kept.includes(child as HTMLElement)) child.remove();
-    }
-    this.turns.push(turn);
-    this.log.append(turn.root);
-    this.log.scrollTop = turn.root.offsetTop;
+    const turn = this.addTurn(question);
     try {
-      for await (const message of api.stream<AskResponse>(
-        "AskService/Ask",
-        { ...scope(), question, history },
-        signal,
-      )) {
+      const scope = await this.context.scope();
+      const history = this.turns
+        .slice(-historyTurns - 1, -1)
+        .map((earlier) => earlier.kept())
+        .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
+      // An untouched switch leaves the choice to the knowledge base's setting.
+      const research = this.research.checked === this.research.defaultChecked ? undefined : this.research.checked;
+      const request = { ...scope, question, history, research, steps: true, wait: true };
+      for await (const message of this.context.api.stream<AskResponse>("AskService/Ask", request, signal)) {
         turn.receive(message);
+        this.save();
       }
     } catch (error) {
       if (signal.aborted) turn.finish();
@@ -103,82 +123,43 @@ export class ChatView {
     }
   }
 
+  private addTurn(question: string): Turn {
+    const turn = new Turn(this.context, { question, statements: [], hits: [] });
+    this.turns = [...this.turns.filter(({ failed }) => !failed), turn];
+    // Earlier turns stay in place, or a screen reader would read them again.
+    for (const child of [...this.log.children]) {
+      if (child.matches(":focus-within")) this.input.focus();
+      if (!this.turns.some(({ root }) => root === child)) child.remove();
+    }
+    this.log.append(turn.root);
+    this.scrollToLatest();
+    return turn;
+  }
+
+  private save(): void {
+    const { owner } = this;
+    if (owner)
+      this.saved.save({
+        owner,
+        hidden: Boolean(this.root.hidden),
+        exchanges: this.turns.slice(-historyTurns).map((turn) => turn.kept()),
+      });
+  }
+
   private clear(): void {
     this.stop();
     this.turns = [];
-    fill(this.log, element("p", { className: "hint" }, icon("chat"), this.context.labels.chatHint));
-  }
-}
-
-/** A question, and its answer as it arrives. */
-class Turn {
-  readonly root: HTMLElement;
-  readonly statements: Statement[] = [];
-  failed = false;
-  private hits: Hit[] = [];
-  private readonly answer = element("div");
-  private readonly footer = element("div");
-
-  constructor(
-    private readonly context: Context,
-    readonly question: string,
-  ) {
-    const asked = element("p", { className: "question", dir: "auto" }, question);
-    this.root = element("article", { ariaBusy: "true" }, asked, this.answer, this.footer);
-    fill(this.footer, progress(context.labels.searching));
+    this.save();
+    this.welcome();
   }
 
-  receive({ found, statement, end }: AskResponse): void {
-    const { labels } = this.context;
-    if (found) {
-      this.hits = found.hits ?? [];
-      const corrected = correctionNote(this.context, found);
-      if (corrected) this.answer.before(corrected);
-      fill(this.footer, progress(labels.writing));
-    } else if (statement) {
-      this.statements.push(statement);
-      fill(
-        this.answer,
-        renderAnswer(this.statements, (hit, number) => this.citation(hit, number), labels.uncited),
-      );
-    } else if (end) {
-      this.finish(end);
-    }
-  }
-
-  /** Without `end`, the user stopped the answer. */
-  finish(end?: End): void {
-    if (this.root.ariaBusy !== "true") return;
-    const { labels } = this.context;
-    const cited = citedHits(this.statements).flatMap((hit) => this.hits[hit - 1] ?? []);
-    const notFound = end?.outcome === "ANSWER_OUTCOME_NOT_FOUND";
-    const sources = (cited.length === 0 && end ? this.hits.slice(0, closest) : cited).map((hit, i) => {
-      const number = cited.length > 0 && element("span", { className: "citation" }, String(i + 1));
-      const text = element("span", {}, ...caption(hit, labels.page));
-      return element("li", {}, opener(this.context, hit, "source", fileIcon(hit.mediaType), text, number));
-    });
-    const title = cited.length > 0 ? labels.sources : labels.closestSources;
+  private welcome(): void {
+    const { greeting, starterQuestions = [] } = this.assistant;
+    const welcome = greeting && element("b", { dir: "auto" }, greeting);
     fill(
-      this.footer,
-      notFound && element("p", { className: "prose" }, labels.notFound),
-      end ? end.cutShort && note(labels.cutShort) : note(labels.stopped),
-      sources.length > 0 && element("p", { className: "label" }, title),
-      sources.length > 0 && element("ol", { className: "sources", ariaLabel: title }, ...sources),
-      end && thumbs(this.context, this.question, cited[0]),
+      this.log,
+      element("p", { className: "hint" }, icon("chat"), welcome, this.context.labels.chatHint),
+      ...starterQuestions.map((question) => button("source", () => void this.ask(question), question)),
     );
-    this.root.ariaBusy = "false";
-  }
-
-  fail(error: unknown, retry: () => void): void {
-    this.failed = true;
-    fill(this.footer, problem(this.context.labels, error, retry));
-    this.root.ariaBusy = "false";
-  }
-
-  private citation(position: number, number: number): Node {
-    const hit = this.hits[position - 1] as Hit;
-    const title = caption(hit, "")[0].textContent;
-    const ariaLabel = `${this.context.labels.source} ${number}: ${title}`;
-    return Object.assign(opener(this.context, hit, "citation", String(number)), { title, ariaLabel });
   }
 }

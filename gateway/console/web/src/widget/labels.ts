@@ -1,3 +1,5 @@
+import { warnings } from "../text/answer";
+
 /** Every text of the widget. A page replaces any of them with the element's `labels` property. */
 export const defaultLabels = {
   heading: "How can we help?",
@@ -6,7 +8,6 @@ export const defaultLabels = {
   search: "Search",
   searchPlaceholder: "Search the documentation",
   searchHint: "Enter a question or keywords.",
-  suggestions: "Suggestions",
   results: "Results",
   noResults: "No results. Try other words.",
   closestResults: "No exact match. These are the closest results.",
@@ -25,7 +26,13 @@ export const defaultLabels = {
   source: "Source",
   sources: "Sources",
   closestSources: "Closest passages",
-  uncited: "(no source)",
+  ...warnings,
+  waiting: "Waiting for other answers. Your place in the queue:",
+  research: "Research: search and read in several steps",
+  steps: "Research steps",
+  copy: "Copy the answer",
+  copied: "Copied",
+  chatClosed: "Chat has reached its limit for today. Search still works.",
   notFound: "The documents do not answer this question.",
   cutShort: "The answer was cut off at the length limit.",
   rate: "Was this helpful?",
@@ -40,7 +47,7 @@ export const defaultLabels = {
   changed: "This document has changed since it was cited, so the passage is not marked.",
   retry: "Try again",
   unavailable: "The service is unavailable.",
-  tooManyRequests: "Too many requests. Wait a moment.",
+  tooManyRequests: "Too many requests. Try again later.",
   signedOut: "Your session has expired. Sign in again.",
   gone: "This content was removed, or you do not have access to it.",
 };

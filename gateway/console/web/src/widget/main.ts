@@ -32,7 +32,26 @@ class ViewerPage extends HTMLElement {
   }
 }
 
+/** The page /share/KEY: the widget of a public key, below the name of its knowledge base. */
+class SharePage extends Widget {
+  connectedCallback(): void {
+    this.setAttribute("key", location.pathname.split("/").at(-1) ?? "");
+    super.connectedCallback();
+  }
+
+  protected render(): void {
+    super.render();
+    const title = element("h1", { dir: "auto" }, defaultLabels.heading);
+    fill(this.shadow, element("div", { className: "root inline page shared" }, title, this.panel?.root));
+    this.open();
+    void this.panel?.loadAssistant().then(({ displayName }) => {
+      if (displayName) document.title = title.textContent = displayName;
+    });
+  }
+}
+
 if (!customElements.get("granary-widget")) {
   customElements.define("granary-widget", Widget);
   customElements.define("granary-viewer-page", ViewerPage);
+  customElements.define("granary-share-page", SharePage);
 }

@@ -1,18 +1,21 @@
-import { type Child, element, externalLink, webAddress } from "../text/dom";
+import { type Child, element, webAddress } from "../text/dom";
 import { fileType, icons } from "../text/icons";
 import { type Api, ApiError, type Hit } from "./api";
 import type { Labels } from "./labels";
+import { sectionsOf } from "./sections";
 
 /** What the views of one widget share. */
 export interface Context {
   api: Api;
   labels: Labels;
   /** The fields that every search and question has. */
-  scope(): { knowledgeBase: string; filter: string };
+  scope(): Promise<{ knowledgeBase: string; filter: string }>;
   /** Shows a hit in the viewer. */
   view(hit: Hit): void;
   /** Tells the page, which may cancel the event and open the document itself. */
   mayOpen(hit: Hit): boolean;
+  /** Closes the panel, since a link may lead to a section of this page. */
+  close(): void;
 }
 
 function outline(path: string, colour = "currentColor"): SVGElement {
@@ -50,20 +53,53 @@ export function progress(text: string): HTMLElement {
   return element("p", { className: "note progress" }, text);
 }
 
-/** A control that opens a hit: a link to the document's own address, or else a button for the viewer. */
-export function opener(context: Context, hit: Hit, className: string, ...children: Child[]): HTMLElement {
+/** A hit, and optionally the section of it that is meant. The default is the one that matches best. */
+export type Target = Hit & { anchor?: string };
+
+/** The document's own address, with the section's anchor or the page of a PDF. */
+export function addressOf(hit: Target): string | undefined {
   const href = webAddress(hit.sourceUrl) ?? webAddress(hit.origin);
+  const isPage = hit.mediaType === "application/pdf" && hit.page;
+  const anchor = isPage ? `page=${hit.page}` : (hit.anchor ?? sectionsOf(hit)[0]?.anchor);
+  return href && anchor && !href.includes("#") ? `${href}#${anchor}` : href;
+}
+
+/** A control that opens a hit: a link to the document's own address, or else a button for the viewer. */
+export function opener(context: Context, hit: Target, className: string, ...children: Child[]): HTMLElement {
+  const href = addressOf(hit);
   if (!href) {
-    return button(className, () => context.mayOpen(hit) && context.view(hit), ...children);
+    return button(className, () => (!hit.document || context.mayOpen(hit)) && context.view(hit), ...children);
   }
-  const page = hit.mediaType === "application/pdf" && hit.page && !href.includes("#") ? `#page=${hit.page}` : "";
-  const link = externalLink(href + page, ...children);
-  return Object.assign(link, { className, onclick: () => context.mayOpen(hit) });
+  const onclick = (event: MouseEvent): void => {
+    if (!context.mayOpen(hit)) event.preventDefault();
+    else if (!event.ctrlKey && !event.metaKey) context.close();
+  };
+  return element("a", { href, className, onclick, referrerPolicy: "same-origin" }, ...children);
+}
+
+/** The keys that open the search. */
+export function shortcutHint(): HTMLElement {
+  return element("kbd", { ariaHidden: "true" }, /Mac|iP/.test(navigator.platform) ? "⌘K" : "Ctrl K");
+}
+
+/** A dialog that also closes on a click outside it. */
+export function modal(part: string, ariaLabel: string, ...children: Node[]): HTMLDialogElement {
+  const dialog = element("dialog", { className: part, ariaLabel }, ...children);
+  dialog.part.add(part);
+  let pressedOutside = false; // a selection that is dragged out of the dialog also ends in a click on it
+  dialog.addEventListener("pointerdown", ({ target }) => {
+    pressedOutside = target === dialog;
+  });
+  dialog.addEventListener("click", ({ target }) => pressedOutside && target === dialog && dialog.close());
+  return dialog;
 }
 
 /** Tells the end user what failed. The server's message is for the page's developer, in the browser's log. */
 export function problem(labels: Labels, error: unknown, retry?: () => void): HTMLElement {
   console.error("Granary widget:", error);
+  if (error instanceof ApiError && /^(CHAT_|LLM_TOKEN_LIMIT)/.test(error.reason)) {
+    return element("p", { className: "problem", role: "alert" }, labels.chatClosed);
+  }
   const texts: Record<string, string> = {
     resource_exhausted: labels.tooManyRequests,
     unauthenticated: labels.signedOut,
@@ -81,10 +117,10 @@ export function thumbs({ api, labels, scope }: Context, query: string, hit?: Hit
     const self = iconButton(name, label, async () => {
       if (sending || self.ariaPressed === "true") return;
       sending = true;
-      const about = hit && { document: hit.document, chunk: hit.chunk ?? 0 };
+      const about = hit?.document && { document: hit.document, chunk: hit.chunk ?? 0 };
       const feedback = { kind: `FEEDBACK_KIND_${kind}`, query, ...about };
       try {
-        await api.call("SearchService/GiveFeedback", { knowledgeBase: scope().knowledgeBase, feedback });
+        await api.call("SearchService/GiveFeedback", { knowledgeBase: (await scope()).knowledgeBase, feedback });
         for (const each of both) each.ariaPressed = String(each === self);
         status.replaceChildren(labels.thanks);
       } catch (error) {

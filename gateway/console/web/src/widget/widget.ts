@@ -1,11 +1,11 @@
 import { element, fill } from "../text/dom";
 import prose from "../text/prose.css?inline";
-import { Api, type Identity, tokenFrom } from "./api";
-import { ChatView } from "./chat";
+import { Api, type Hit, publicKeyPrefix, tokenFrom } from "./api";
 import { defaultLabels, type Labels } from "./labels";
-import { button, type Context, icon, iconButton, problem, progress } from "./parts";
-import { SearchView } from "./search";
-import { type Citation, Viewer } from "./viewer";
+import { Panel } from "./panel";
+import { button, icon, iconButton, modal, shortcutHint } from "./parts";
+import { SavedConversation } from "./saved";
+import { Viewer } from "./viewer";
 import views from "./views.css?inline";
 import styles from "./widget.css?inline";
 
@@ -26,34 +26,85 @@ export function attachStyledShadow(host: HTMLElement): ShadowRoot {
 
 /** <granary-widget>: search and chat for one end user. docs/guides/widget.md describes its attributes. */
 export class Widget extends HTMLElement {
-  static readonly observedAttributes = ["server", "token-url", "kb", "layout", "mode", "heading", "placeholder"];
+  static readonly observedAttributes = [
+    "server",
+    "key",
+    "public-key",
+    "token-url",
+    "kb",
+    "layout",
+    "mode",
+    "heading",
+    "placeholder",
+  ];
 
   // Only declared, so that values which the page set before this script loaded are kept.
   declare getToken?: () => Promise<string>;
   declare labels?: Partial<Labels>;
 
-  private readonly shadow = attachStyledShadow(this);
-  private views: (SearchView | ChatView)[] = [];
-  /** Counts resets, so that a connection that was started before one is dropped. */
+  protected readonly shadow = attachStyledShadow(this);
+  protected panel?: Panel;
+  private dialog?: HTMLDialogElement;
+  /** Counts rebuilds, so that only the last of several renders. */
   private epoch = 0;
-  private show?: () => void;
 
   connectedCallback(): void {
-    this.reset();
+    addEventListener("keydown", this.onShortcut);
+    addEventListener("pageshow", this.onPageShow);
+    this.rebuild();
   }
 
   disconnectedCallback(): void {
-    this.reset();
+    removeEventListener("keydown", this.onShortcut);
+    removeEventListener("pageshow", this.onPageShow);
+    this.rebuild();
   }
 
   attributeChangedCallback(_name: string, before: string | null, now: string | null): void {
-    if (before !== now) this.reset();
+    if (before !== now) this.rebuild();
   }
 
   /** Forgets the token, the results and the conversation. */
   reset(): void {
+    this.saved().save();
+    this.rebuild();
+  }
+
+  /** Opens the panel, or moves the focus into the inline one. */
+  open(): void {
+    this.dialog?.showModal();
+    this.panel?.focus();
+  }
+
+  private readonly onShortcut = (event: KeyboardEvent): void => {
+    const pressed =
+      event.key?.toLowerCase() === "k" && (event.ctrlKey || event.metaKey) && !event.shiftKey && !event.altKey;
+    if (pressed && !event.defaultPrevented && this.getAttribute("shortcut") !== "none" && this.checkVisibility()) {
+      event.preventDefault();
+      this.dialog?.showModal();
+      this.panel?.focus("search");
+    }
+  };
+
+  /** A page from the back/forward cache lacks the turns that were added on later pages. */
+  private readonly onPageShow = ({ persisted }: PageTransitionEvent): void => {
+    if (persisted && this.saved().load()) this.rebuild();
+  };
+
+  /** React and Vue keep the attribute `key` for themselves, so `public-key` means the same. */
+  private publicKey(): string | null {
+    return this.getAttribute("key") ?? this.getAttribute("public-key");
+  }
+
+  private saved(): SavedConversation {
+    const attributes = ["server", "token-url", "kb"].map((name) => this.getAttribute(name));
+    return new SavedConversation(["granary.chat.1", this.publicKey(), ...attributes].join(" "));
+  }
+
+  private rebuild(): void {
     const epoch = ++this.epoch;
-    this.stopViews();
+    this.panel?.stop();
+    this.panel = this.dialog = undefined;
     fill(this.shadow);
     // The page's scripts get to set properties first.
     const render = (): void => queueMicrotask(() => epoch === this.epoch && this.isConnected && this.render());
@@ -61,132 +112,85 @@ export class Widget extends HTMLElement {
     else render();
   }
 
-  /** Opens the floating panel, or moves the focus into the inline one. */
-  open(): void {
-    this.show?.();
-  }
-
-  private stopViews(): void {
-    for (const view of this.views.splice(0)) view.stop();
-  }
-
-  private render(): void {
+  protected render(): void {
     const labels = { ...defaultLabels, ...this.labels };
     labels.heading = this.getAttribute("heading") ?? labels.heading;
     labels.searchPlaceholder = this.getAttribute("placeholder") ?? labels.searchPlaceholder;
-    const body = element("div", { className: "body" });
+    if (this.publicKey()) labels.signedOut = labels.gone; // a visitor has no session
     const server = this.getAttribute("server")?.replace(/\/$/, "") ?? home;
-    const connect = (): Promise<void> => this.connect(api, labels, body);
-    const api = new Api(server, () => this.fetchToken(), connect);
-    const focus = (): void => this.views.find(({ root }) => !root.hidden)?.input.focus();
-    if (this.getAttribute("layout") !== "floating") {
-      body.part.add("panel");
-      fill(this.shadow, element("div", { className: "root inline" }, body));
-      this.show = focus;
-      void connect();
+    const changeUser = (): void => {
+      this.panel?.stop();
+      this.panel?.root.replaceWith(this.newPanel(api, labels));
+      this.panel?.focus();
+    };
+    const api: Api = new Api(server, () => this.fetchToken(), changeUser);
+    const layout = this.getAttribute("layout");
+    if (layout !== "floating" && layout !== "dialog") {
+      fill(this.shadow, element("div", { className: "root inline" }, this.newPanel(api, labels)));
       return;
     }
-    const title = element("b", { className: "name" }, labels.heading);
-    const bar = element(
-      "div",
-      { className: "bar" },
-      title,
-      iconButton("close", labels.close, () => panel.close()),
+    this.dialog = modal(
+      "panel",
+      labels.heading,
+      titleBar(labels.heading, labels, () => this.dialog?.close()),
     );
-    const panel = modal("panel", labels.heading, bar, body);
-    let connected: Promise<void> | undefined;
-    this.show = () => {
-      panel.showModal();
-      connected ??= connect(); // visitors who never open the panel cost no token
-      void connected.then(focus);
-    };
-    const launcher = button("launcher primary", this.show, icon("chat"), labels.open);
+    this.dialog.append(this.newPanel(api, labels));
+    const launcher =
+      layout === "floating"
+        ? button("launcher primary", () => this.open(), icon("chat"), labels.open)
+        : button("trigger", () => this.open(), icon("search"), labels.search, shortcutHint());
     launcher.part.add("launcher");
-    fill(this.shadow, element("div", { className: "root" }, launcher, panel));
+    fill(this.shadow, element("div", { className: `root ${layout}` }, launcher, this.dialog));
   }
 
   private async fetchToken(): Promise<string> {
-    const url = this.getAttribute("token-url");
-    const token = await (this.getToken?.() ?? (url && tokenFrom(url)));
-    if (!token?.startsWith("grns_")) {
+    const [key, url] = [this.publicKey(), this.getAttribute("token-url")];
+    const token = key ?? (await (this.getToken?.() ?? (url && tokenFrom(url))));
+    if (!token?.startsWith(key ? publicKeyPrefix : "grns_")) {
       throw new Error(
-        "token-url or getToken must provide a scoped token (grns_…). Never send an API key to a browser.",
+        "Set key to a public key (grnp_…), or have token-url or getToken provide a scoped token (grns_…). Never send an API key to a browser.",
       );
     }
     return token;
   }
 
-  /** Fills the body with new views for the token's user. */
-  private async connect(api: Api, labels: Labels, body: HTMLElement): Promise<void> {
-    const { epoch } = this;
-    this.stopViews();
-    fill(body, progress(labels.loading));
-    try {
-      const identity = await api.identity();
-      if (epoch === this.epoch) this.build(this.contextOf(api, labels, identity), identity, body);
-    } catch (error) {
-      fill(
-        body,
-        problem(labels, error, () => void this.connect(api, labels, body)),
-      );
-    }
-  }
-
-  private contextOf(api: Api, labels: Labels, { scope }: Identity): Context {
-    const knowledgeBase = this.getAttribute("kb") ?? scope?.knowledgeBases[0] ?? "";
-    return {
-      api,
-      labels,
-      scope: () => ({ knowledgeBase, filter: this.getAttribute("filter") ?? "" }),
-      view: (hit) => this.view(api, labels, hit),
-      mayOpen: (detail) =>
-        this.dispatchEvent(new CustomEvent("granary-open", { detail, bubbles: true, cancelable: true })),
-    };
-  }
-
-  private build(context: Context, { answersConfigured }: Identity, body: HTMLElement): void {
-    const mode = this.getAttribute("mode");
-    if (!answersConfigured || mode === "search") {
-      this.views = [new SearchView(context)];
-      fill(body, this.views[0]?.root);
-      return;
-    }
-    const chat = new ChatView(context);
-    const search = new SearchView(context, (query) => {
-      select(chat, true);
-      void chat.ask(query);
-    });
-    this.views = [search, chat];
-    const tabs = (["search", "chat"] as const).map((name, i) =>
-      button("tab", () => select(i ? chat : search, true), icon(name), context.labels[name]),
+  private newPanel(api: Api, labels: Labels): HTMLElement {
+    this.panel = new Panel(
+      {
+        api,
+        labels,
+        view: (hit) => this.view(api, labels, hit),
+        close: () => this.dialog?.close(),
+        mayOpen: (detail) =>
+          this.dispatchEvent(new CustomEvent("granary-open", { detail, bubbles: true, cancelable: true })),
+      },
+      {
+        mode: this.getAttribute("mode"),
+        knowledgeBase: this.getAttribute("kb"),
+        filter: () => this.getAttribute("filter") ?? "",
+        key: this.publicKey(),
+        saved: this.saved(),
+      },
     );
-    function select(chosen: SearchView | ChatView, focus: boolean): void {
-      for (const [i, view] of [search, chat].entries()) {
-        view.root.hidden = view !== chosen;
-        tabs[i]?.setAttribute("aria-pressed", String(view === chosen));
-      }
-      if (focus) chosen.input.focus();
-    }
-    select(mode === "chat" ? chat : search, false);
-    fill(body, element("div", { className: "tabs" }, ...tabs), search.root, chat.root);
+    this.panel.root.part.toggle("panel", !this.dialog);
+    return this.panel.root;
   }
 
-  private view(api: Api, labels: Labels, citation: Citation): void {
-    const dialog = modal("sheet", labels.source, new Viewer(api, labels, citation, () => dialog.close()).root);
+  /** A hit without a document is a count or a list that the server made for the answer. */
+  private view(api: Api, labels: Labels, hit: Hit): void {
+    const close = (): void => dialog.close();
+    const text = element("div", { className: "scroll prose lines", tabIndex: 0 }, hit.text);
+    const content = hit.document
+      ? new Viewer(api, labels, hit, close).root
+      : element("div", { className: "viewer" }, titleBar(hit.displayName ?? "", labels, close), text);
+    const dialog = modal("sheet", labels.source, content);
     dialog.onclose = () => dialog.remove();
     this.shadow.firstElementChild?.append(dialog);
     dialog.showModal();
   }
 }
 
-/** A dialog that also closes on a click outside it. */
-function modal(part: string, ariaLabel: string, ...children: Node[]): HTMLDialogElement {
-  const dialog = element("dialog", { className: part, ariaLabel }, ...children);
-  dialog.part.add(part);
-  let pressedOutside = false; // a selection that is dragged out of the dialog also ends in a click on it
-  dialog.addEventListener("pointerdown", ({ target }) => {
-    pressedOutside = target === dialog;
-  });
-  dialog.addEventListener("click", ({ target }) => pressedOutside && target === dialog && dialog.close());
-  return dialog;
+function titleBar(title: string, labels: Labels, close: () => void): HTMLElement {
+  const name = element("b", { className: "name" }, title);
+  return element("div", { className: "bar" }, name, iconButton("close", labels.close, close));
 }

@@ -33,6 +33,7 @@ const columns: Columns<ApiKey> = {
   Role: (key) => (
     <>
       <Grants grants={key.grants} />
+      {key.publicKey && <Aside>public key, for anyone</Aside>}
       {key.createScopedTokens && <Aside>can create scoped tokens</Aside>}
       {key.callsPerMinute > 0 && <Aside>{key.callsPerMinute} calls per minute</Aside>}
     </>

@@ -36,16 +36,6 @@ export function Answer({ side, request, found, other }: Props): ReactNode {
   }
   return (
     <Stack key={request.query} gap="sm">
-      <Paper px="md" py="xs">
-        <Fold name={`${side}how`} title="Query plan">
-          <Making found={found} />
-        </Fold>
-        <Fold name={`${side}copy`} title="Copy as curl, Python or MCP">
-          <Copyable label="curl" text={asCurl(request)} />
-          <Copyable label="Python" text={asPython(request)} />
-          <Copyable label="MCP" text={asMcp(request)} />
-        </Fold>
-      </Paper>
       <Corrections found={found} />
       {note && (
         <Alert color="yellow" role="status">
@@ -75,6 +65,16 @@ export function Answer({ side, request, found, other }: Props): ReactNode {
         )}
       </MoreHits>
       <AnswerFeedback request={request} />
+      <Paper px="md" py="xs">
+        <Fold name={`${side}how`} title="Query plan">
+          <Making found={found} />
+        </Fold>
+        <Fold name={`${side}copy`} title="Copy as curl, Python or MCP">
+          <Copyable label="curl" text={asCurl(request)} />
+          <Copyable label="Python" text={asPython(request)} />
+          <Copyable label="MCP" text={asMcp(request)} />
+        </Fold>
+      </Paper>
     </Stack>
   );
 }

@@ -11,14 +11,14 @@ import { Section } from "../../ui/Page";
 import { Answer } from "./Answer";
 import { SettingsFields } from "./SettingsFields";
 import { Suggestions, suggestionsId } from "./Suggestions";
-import { requestOf, type Side } from "./settings";
+import { optionNames, requestOf, type Side } from "./settings";
 
 function useSearch(request: SearchRequest, enabled: boolean): UseQueryResult<SearchResponse> {
   return useRead(SearchService.method.search, { ...request, explain: true }, { enabled, gcTime: 60_000 });
 }
 
 export default function Ask({ kb }: { kb: string }): ReactNode {
-  const [address, go] = useAddress();
+  const [address] = useAddress();
   const asked = Boolean(address.get("q"));
   const sides: Side[] = address.has("compare") ? ["", "b."] : [""];
   const first = useSearch(requestOf(kb, address, ""), asked);
@@ -28,15 +28,6 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
       {() => (
         <>
           <Question kb={kb} sides={sides} />
-          {sides.length === 1 && (
-            <Facets
-              kb={kb}
-              filter={address.get("filter") ?? ""}
-              query={address.get("q") ?? ""}
-              user={address.get("user") ?? ""}
-              onFilter={(filter) => go({ filter })}
-            />
-          )}
           {asked ? (
             <SimpleGrid cols={{ base: 1, sm: sides.length }}>
               {sides.map((side) => (
@@ -85,7 +76,10 @@ function Question({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
     }
     setTyped({});
   }
+  const unfolded = address.has("options");
+  const changed = optionNames.filter((name) => shown.has(name)).length;
   const compare = {
+    options: 1,
     compare: 1,
     "b.mode": shown.get("mode") === "keyword" ? "vector" : "keyword",
     "b.filter": shown.get("filter") ?? "",
@@ -105,7 +99,7 @@ function Question({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
             aria-label="Query"
             placeholder="Enter a question or keywords"
             size="md"
-            flex="1 1 300px"
+            flex="1 1 160px"
             dir="auto"
             list={suggestionsId}
             autoComplete="off"
@@ -117,22 +111,43 @@ function Question({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
           <Button type="submit" size="md">
             Search
           </Button>
-          <Button variant="default" size="md" onClick={() => ask(sides.length > 1 ? { compare: "" } : compare)}>
+        </Group>
+        <Group gap="xs" align="start">
+          <Button
+            size="compact-xs"
+            variant={changed ? "light" : "subtle"}
+            aria-expanded={unfolded}
+            onClick={() => go({ options: unfolded ? "" : 1 }, { replace: true })}
+          >
+            Options{changed > 0 && ` (${changed} set)`}
+          </Button>
+          <Button size="compact-xs" variant="subtle" onClick={() => ask(sides.length > 1 ? { compare: "" } : compare)}>
             {sides.length > 1 ? "Stop comparing" : "Compare settings"}
           </Button>
-        </Group>
-        <SimpleGrid cols={{ base: 1, sm: sides.length }}>
-          {sides.map((side) => (
-            <SettingsFields
-              key={side}
-              side={side}
-              named={sides.length > 1}
-              values={shown}
-              onType={type}
-              onChoose={ask}
+          {sides.length === 1 && (
+            <Facets
+              kb={kb}
+              filter={address.get("filter") ?? ""}
+              query={address.get("q") ?? ""}
+              user={address.get("user") ?? ""}
+              onFilter={(filter) => go({ filter })}
             />
-          ))}
-        </SimpleGrid>
+          )}
+        </Group>
+        {unfolded && (
+          <SimpleGrid cols={{ base: 1, sm: sides.length }}>
+            {sides.map((side) => (
+              <SettingsFields
+                key={side}
+                side={side}
+                named={sides.length > 1}
+                values={shown}
+                onType={type}
+                onChoose={ask}
+              />
+            ))}
+          </SimpleGrid>
+        )}
       </Stack>
     </form>
   );

@@ -1,12 +1,15 @@
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { Anchor, Group, Paper, Stack, Text } from "@mantine/core";
 import type { Hit } from "@v1/search_pb";
-import type { ReactNode } from "react";
+import { type ReactNode, useCallback } from "react";
 import { Link } from "wouter";
-import { markEnd, markStart, unmarked } from "../../text/marks";
+import { renderMarked } from "../../text/excerpt";
+import { markedText } from "../../text/marks";
+import "../../text/prose.css";
 import { nameOf, trailOf, withoutHeadings } from "../../text/passage";
 import { documentPath } from "../../ui/address";
 import { FileIcon } from "../../ui/FileIcon";
+import { Restricted } from "../../ui/Restricted";
 
 /** Hits with their citations. `below` adds to the last line of each. */
 export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => ReactNode }): ReactNode {
@@ -23,6 +26,7 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
               {nameOf(hit)}
               {hit.page > 0 && `, page ${hit.page}`}
             </Anchor>
+            {hit.restricted && <Restricted />}
             {/^https?:\/\//.test(hit.sourceUrl) && (
               <Anchor href={hit.sourceUrl} target="_blank" rel="noreferrer" size="xs" ml="sm" underline="always">
                 Open in source
@@ -32,9 +36,7 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
           <Text size="xs" c="dimmed" className="written">
             {trailOf(hit, nameOf(hit))}
           </Text>
-          <Text size="sm" my="xs" maw="100ch" className="written" dir="auto">
-            {highlighted(hit)}
-          </Text>
+          <Passage hit={hit} />
           <Group justify="space-between" gap="xs">
             <Text size="xs" c="dimmed">
               <b>Score {hit.score.toFixed(3)}</b> · keyword {hit.parts?.keyword.toFixed(2)} (BM25{" "}
@@ -55,20 +57,11 @@ function citationPath({ document, version, chunk, page, start, end }: Hit): stri
   return documentPath(document, { version, chunk, page: page || undefined, from: start, to: end });
 }
 
-/** Highlights count bytes of UTF-8. */
-function highlighted(hit: Hit): ReactNode[] {
-  const text = new TextEncoder().encode(hit.text);
-  const decoder = new TextDecoder();
-  const part = (from: number, to?: number): string => unmarked(decoder.decode(text.subarray(from, to)));
-  let marked = "";
-  let at = 0;
-  for (const { start, end } of hit.highlights) {
-    if (end > at) {
-      marked += part(at, start) + markStart + part(Math.max(at, start), end) + markEnd;
-      at = end;
-    }
-  }
-  return withoutHeadings(marked + part(at), hit.headings)
-    .split(/\uFDD0([^\uFDD1]*)\uFDD1/)
-    .map((part, i) => (i % 2 ? <mark key={String(i)}>{part}</mark> : unmarked(part)));
+function Passage({ hit }: { hit: Hit }): ReactNode {
+  const render = useCallback(
+    (box: HTMLElement | null) =>
+      box?.replaceChildren(renderMarked(withoutHeadings(markedText(hit), hit.headings), hit.mediaType)),
+    [hit],
+  );
+  return <Text ref={render} component="div" size="sm" my="xs" maw="100ch" />;
 }

@@ -12,6 +12,11 @@ export const modes: Record<string, SearchMode> = {
 };
 const fusions: Record<string, Fusion> = { convex: Fusion.CONVEX, rank: Fusion.RECIPROCAL_RANK };
 
+/** The names of the options in the address. */
+export const optionNames = "mode fusion weight hits revision user filter recency halflife each pagesize also".split(
+  " ",
+);
+
 /** The search that an address names. What it does not set is the knowledge base's own setting. */
 export function requestOf(kb: string, address: URLSearchParams, side: Side): SearchRequest {
   const text = (name: string): string => address.get(side + name) ?? "";

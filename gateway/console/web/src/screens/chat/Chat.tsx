@@ -1,11 +1,13 @@
-import { Button, Group, Paper, Stack, Text, Textarea, Title } from "@mantine/core";
+import { Button, Group, Paper, Stack, Switch, Text, Textarea, Title } from "@mantine/core";
 import { AccessService } from "@v1/access_pb";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { useRead } from "../../api/calls";
 import { useValue } from "../../api/value";
 import "../../text/prose.css";
+import type { Config } from "@v1/config_pb";
 import { useAddress } from "../../ui/address";
+import { lines } from "../../ui/asked";
 import { Copyable } from "../../ui/Copyable";
 import { KbPage } from "../../ui/KbPage";
 import { Loaded } from "../../ui/Loaded";
@@ -18,10 +20,14 @@ export default function Chat({ kb }: { kb: string }): ReactNode {
   const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
   return (
     <KbPage kb={kb}>
-      {({ uid }) => (
+      {({ uid, effectiveConfig }) => (
         <Loaded of={caller}>
           {({ answersConfigured }) =>
-            answersConfigured ? <Dialogue kb={kb} conversation={conversationOf(kb, uid)} /> : <NoModel kb={kb} />
+            answersConfigured ? (
+              <Dialogue kb={kb} config={effectiveConfig?.config} conversation={conversationOf(kb, uid)} />
+            ) : (
+              <NoModel kb={kb} />
+            )
           }
         </Loaded>
       )}
@@ -29,7 +35,17 @@ export default function Chat({ kb }: { kb: string }): ReactNode {
   );
 }
 
-function Dialogue({ kb, conversation }: { kb: string; conversation: Conversation }): ReactNode {
+function Dialogue({
+  kb,
+  config,
+  conversation,
+}: {
+  kb: string;
+  config?: Config;
+  conversation: Conversation;
+}): ReactNode {
+  const [research, setResearch] = useState(config?.retrieval?.research ?? false);
+  const ask = (question: string): void => void conversation.ask(question, research);
   const turns = useValue(conversation.turns);
   const [address, go] = useAddress();
   const cited = address.get("document");
@@ -47,41 +63,62 @@ function Dialogue({ kb, conversation }: { kb: string; conversation: Conversation
       <Paper className="chat-main">
         {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard has to reach what scrolls */}
         <div ref={log} className="chat-log" role="log" aria-label="Conversation" tabIndex={0}>
-          {turns.length === 0 && (
-            <Stack m="auto" gap={4} ta="center">
-              <Text fw={600}>Ask this knowledge base</Text>
-              <Text size="sm" c="dimmed">
-                Each statement cites its source. Select a citation to see the passage.
-              </Text>
-            </Stack>
-          )}
+          {turns.length === 0 && <Welcome config={config} onAsk={ask} />}
           {turns.map((turn) => (
-            <Exchange key={turn.id} kb={kb} turn={turn} onRetry={() => void conversation.ask(turn.question)} />
+            <Exchange key={turn.id} kb={kb} turn={turn} onRetry={() => ask(turn.question)} />
           ))}
         </div>
         <Composer
-          conversation={conversation}
+          onAsk={ask}
+          onStop={() => conversation.stop()}
           streaming={turns.some(({ streaming }) => streaming)}
           onRestart={turns.length > 0 ? restart : undefined}
-        />
+        >
+          <Switch
+            label="Research"
+            title="The LLM searches and reads in several steps"
+            checked={research}
+            onChange={() => setResearch(!research)}
+          />
+        </Composer>
       </Paper>
       {cited && <Cited key={cited} name={`knowledgeBases/${kb}/documents/${cited}`} />}
     </div>
   );
 }
 
+function Welcome({ config, onAsk }: { config?: Config; onAsk(question: string): void }): ReactNode {
+  return (
+    <Stack m="auto" gap="xs" ta="center">
+      <Text fw={600} className="written">
+        {config?.assistant?.greeting || "Ask this knowledge base"}
+      </Text>
+      <Text size="sm" c="dimmed">
+        Each statement cites its source. Select a citation to see the passage.
+      </Text>
+      {lines(config?.assistant?.starterQuestions ?? "").map((question) => (
+        <button key={question} type="button" className="chat-source" onClick={() => onAsk(question)}>
+          {question}
+        </button>
+      ))}
+    </Stack>
+  );
+}
+
 interface ComposerProps {
-  conversation: Conversation;
+  children: ReactNode;
+  onAsk(question: string): void;
+  onStop(): void;
   streaming: boolean;
   onRestart?(): void;
 }
 
-function Composer({ conversation, streaming, onRestart }: ComposerProps): ReactNode {
+function Composer({ children, streaming, onAsk, onStop, onRestart }: ComposerProps): ReactNode {
   const [question, setQuestion] = useState("");
   function send(event: { preventDefault(): void }): void {
     event.preventDefault();
     if (question.trim()) {
-      void conversation.ask(question.trim());
+      onAsk(question.trim());
       setQuestion("");
     }
   }
@@ -100,8 +137,9 @@ function Composer({ conversation, streaming, onRestart }: ComposerProps): ReactN
         onKeyDown={(event) => event.key === "Enter" && !event.shiftKey && !event.nativeEvent.isComposing && send(event)}
       />
       <Group gap="xs" ml="auto">
+        {children}
         {onRestart && (
-          <Button size="md" variant="default" onClick={streaming ? () => conversation.stop() : onRestart}>
+          <Button size="md" variant="default" onClick={streaming ? onStop : onRestart}>
             {streaming ? "Stop" : "New chat"}
           </Button>
         )}
@@ -113,26 +151,22 @@ function Composer({ conversation, streaming, onRestart }: ComposerProps): ReactN
   );
 }
 
-const openai = `answers:
-  provider: openai
-  model: gpt-4.1-mini
-  api_key_file: /etc/granary/answers.key`;
-const ollama = `answers:
-  provider: ollama
-  model: llama3.1`;
-
 function NoModel({ kb }: { kb: string }): ReactNode {
   return (
     <Paper p="lg" maw={720}>
       <Stack>
         <Title order={2}>Chat needs an LLM</Title>
+        <Text size="sm">Restart the development server in one of these ways, and keep its other flags.</Text>
+        <Copyable label="OpenAI" text="OPENAI_API_KEY=your-key granary serve --dev" />
+        <Copyable label="Ollama" text="granary serve --dev --llm-provider ollama --llm-model llama3.1" />
+        <Copyable
+          label="Another OpenAI-compatible service"
+          text="granary serve --dev --llm-url http://127.0.0.1:8000/v1 --llm-model your-model"
+        />
         <Text size="sm">
-          Add one of these sections to the server's configuration file, and restart it with{" "}
-          <code>granary serve --config granary.yaml</code>. For another OpenAI-compatible service, also set{" "}
-          <code>answers.url</code>.
+          In production, set <code>answers.provider</code>, <code>answers.model</code> and{" "}
+          <code>answers.api_key_file</code> in the configuration file.
         </Text>
-        <Copyable label="OpenAI" text={openai} />
-        <Copyable label="Ollama" text={ollama} />
         <Button component={Link} to={`/kbs/${kb}/search`} variant="light" w="fit-content">
           Search without an LLM
         </Button>

@@ -1,10 +1,13 @@
 import { Group, Loader, Stack, Text } from "@mantine/core";
+import { AnswerOutcome } from "@v1/ask_pb";
 import { FeedbackKind, type Hit } from "@v1/search_pb";
 import { type ReactNode, useLayoutEffect, useRef } from "react";
-import { citedHits, renderAnswer } from "../../text/answer";
+import { serverUrl } from "../../api/connection";
+import { citedHits, copyOf, renderAnswer } from "../../text/answer";
 import { element } from "../../text/dom";
 import { nameOf, trailOf } from "../../text/passage";
 import { useAddress } from "../../ui/address";
+import { CopyButton } from "../../ui/Copyable";
 import { FileIcon } from "../../ui/FileIcon";
 import { Problem } from "../../ui/Loaded";
 import { Choices } from "../ask/Feedback";
@@ -18,33 +21,69 @@ export function Exchange({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
   const { question, hits, statements, streaming, end } = turn;
   const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
   const sources = cited.length === 0 && end ? hits.slice(0, closest) : cited;
-  const about = { query: question, document: cited[0]?.document, chunk: cited[0]?.chunk };
+  const about = {
+    query: question,
+    document: cited[0]?.document,
+    chunk: cited[0]?.document ? cited[0].chunk : undefined,
+  };
   return (
     <Stack component="article" aria-label={question} gap="sm">
       <Text className="chat-question written" dir="auto">
         {question}
       </Text>
+      {turn.steps.length > 0 && <Steps turn={turn} />}
       {statements.length > 0 && <Statements turn={turn} />}
       {streaming ? (
         <Group gap="xs" c="dimmed" fz="sm">
           <Loader size="xs" type="dots" />
-          {hits.length ? "Writing the answer" : "Searching"}
+          {progressOf(turn)}
         </Group>
       ) : (
         caveatOf(turn) && <Text c="dimmed">{caveatOf(turn)}</Text>
       )}
       <Problem error={turn.error} retry={onRetry} />
       {sources.length > 0 && <Sources hits={sources} title={cited.length ? "Sources" : "Closest passages"} />}
-      {end && (
-        <Choices
-          kb={kb}
-          choices={[
-            ["Helpful", { ...about, kind: FeedbackKind.RIGHT }],
-            ["Not helpful", { ...about, kind: cited.length ? FeedbackKind.WRONG : FeedbackKind.MISSING }],
-          ]}
-        />
+      {end && end.outcome !== AnswerOutcome.COURTESY && (
+        <Group gap="xs">
+          {statements.length > 0 && (
+            <CopyButton
+              label="the answer"
+              text={copyOf(statements, (at) => nameOf(hits[at - 1] as Hit))}
+              size="xs"
+              variant="default"
+            />
+          )}
+          <Choices
+            kb={kb}
+            choices={[
+              ["Helpful", { ...about, kind: FeedbackKind.RIGHT }],
+              ["Not helpful", { ...about, kind: cited.length ? FeedbackKind.WRONG : FeedbackKind.MISSING }],
+            ]}
+          />
+        </Group>
       )}
     </Stack>
+  );
+}
+
+function progressOf({ queuePosition, hits }: Turn): string {
+  if (queuePosition) return `Waiting for other answers. Your place in the queue: ${queuePosition}`;
+  return hits.length ? "Writing the answer" : "Searching";
+}
+
+function Steps({ turn: { steps, statements } }: { turn: Turn }): ReactNode {
+  return (
+    <details className="steps" open={statements.length === 0}>
+      <summary>Research steps</summary>
+      <ol>
+        {steps.map(({ description, error }, i) => (
+          <li key={String(i)}>
+            {description}
+            {error && ` (${error})`}
+          </li>
+        ))}
+      </ol>
+    </details>
   );
 }
 
@@ -54,11 +93,12 @@ function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): 
   useLayoutEffect(() => {
     function cite(position: number, number: number): Node {
       const hit = hits[position - 1] as Hit;
+      if (!hit.document) return element("span", { className: "citation", title: nameOf(hit) }, String(number));
       const ariaLabel = `Source ${number}: ${nameOf(hit)}`;
       const onclick = (): void => go(citationOf(hit));
       return element("button", { className: "citation", ariaLabel, title: nameOf(hit), onclick }, String(number));
     }
-    box.current?.replaceChildren(renderAnswer(statements, cite, "(no source)"));
+    box.current?.replaceChildren(renderAnswer(statements, cite, serverUrl));
   }, [statements, hits, go]);
   return <div ref={box} aria-busy={streaming} />;
 }
@@ -71,16 +111,24 @@ function Sources({ hits, title }: { hits: Hit[]; title: string }): ReactNode {
         {title}
       </Text>
       {hits.map((hit, i) => {
+        if (!hit.document) {
+          // A count or a list that the server made for the answer.
+          return (
+            <details key={String(i)}>
+              <summary>
+                <span className="citation">{i + 1}</span>
+                {hit.displayName}
+              </summary>
+              <Text size="sm" className="written">
+                {hit.text}
+              </Text>
+            </details>
+          );
+        }
         const place = citationOf(hit);
         const open = address.get("document") === place.document && address.get("from") === String(place.from);
         return (
-          <button
-            key={`${hit.document}#${hit.chunk}`}
-            type="button"
-            className="chat-source"
-            aria-current={open}
-            onClick={() => go(place)}
-          >
+          <button key={String(i)} type="button" className="chat-source" aria-current={open} onClick={() => go(place)}>
             <span className="citation">{i + 1}</span>
             <FileIcon mediaType={hit.mediaType} />
             <span>

@@ -1,4 +1,4 @@
-import { type AnswerEnd, AnswerOutcome, type AnswerStatement, AskService } from "@v1/ask_pb";
+import { type AnswerEnd, AnswerOutcome, type AnswerStatement, AskService, type ResearchStep } from "@v1/ask_pb";
 import type { Hit } from "@v1/search_pb";
 import { api } from "../../api/calls";
 import { session } from "../../api/session";
@@ -11,6 +11,9 @@ export interface Turn {
   question: string;
   hits: Hit[];
   statements: AnswerStatement[];
+  steps: ResearchStep[];
+  /** While the question waits for other answers. */
+  queuePosition?: number;
   end?: AnswerEnd;
   error?: unknown;
   streaming: boolean;
@@ -26,7 +29,7 @@ export class Conversation {
 
   constructor(private readonly knowledgeBase: string) {}
 
-  async ask(question: string): Promise<void> {
+  async ask(question: string, research: boolean): Promise<void> {
     this.stop();
     this.running = new AbortController();
     const { signal } = this.running;
@@ -34,15 +37,17 @@ export class Conversation {
     const history = earlier
       .slice(-historyTurns)
       .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
-    let turn: Turn = { id: ++this.lastId, question, hits: [], statements: [], streaming: true };
+    let turn: Turn = { id: ++this.lastId, question, steps: [], hits: [], statements: [], streaming: true };
     const update = (changes: Partial<Turn>): void => {
       turn = { ...turn, ...changes };
       this.turns.set(this.turns.get().map((each) => (each.id === turn.id ? turn : each)));
     };
     this.turns.set([...earlier, turn]);
     try {
-      const request = { knowledgeBase: this.knowledgeBase, question, history };
-      for await (const { item } of api(AskService).ask(request, { signal })) {
+      const request = { knowledgeBase: this.knowledgeBase, question, history, research, wait: true };
+      for await (const { item, queuePosition } of api(AskService).ask(request, { signal })) {
+        update({ queuePosition });
+        if (item.case === "step") update({ steps: [...turn.steps, item.value] });
         if (item.case === "found") update({ hits: item.value.hits });
         if (item.case === "statement") update({ statements: [...turn.statements, item.value] });
         if (item.case === "end") update({ end: item.value });
@@ -68,7 +73,7 @@ export function caveatOf({ end, error }: Turn): string {
   if (!end) {
     return error ? "" : "Stopped.";
   }
-  const message = end.outcome === AnswerOutcome.ANSWERED ? "" : end.message;
+  const message = end.outcome === AnswerOutcome.ANSWERED && !end.partial ? "" : end.message;
   return message || (end.cutShort ? "The answer was cut off at the length limit." : "");
 }
 

@@ -5,6 +5,7 @@ import { Link } from "wouter";
 import { documentPath } from "../../ui/address";
 import { FileIcon } from "../../ui/FileIcon";
 import { bytes, count, idOf, words } from "../../ui/format";
+import { Restricted } from "../../ui/Restricted";
 import { StateBadge } from "../../ui/StateBadge";
 import { When } from "../../ui/When";
 import { pending } from "./filter";
@@ -33,6 +34,7 @@ export function DocumentCells({ document, selection }: { document: Document; sel
           <Anchor component={Link} to={documentPath(document.name)} title={name} size="sm" fw={500} truncate>
             {name}
           </Anchor>
+          {document.access && <Restricted />}
         </Group>
         <Text size="xs" c={failed ? "red" : "dimmed"} className="remark" title={document.error?.message}>
           {failed ? document.error?.message : (whyItWaits(document) ?? facts(document))}

@@ -6,6 +6,7 @@ import { useMay } from "../../api/caller";
 import { useRead } from "../../api/calls";
 import { useAddress } from "../../ui/address";
 import { LimitBars } from "../../ui/LimitBars";
+import { LimitWarning } from "../../ui/LimitWarning";
 import { Empty, Loaded } from "../../ui/Loaded";
 import { Page, Section } from "../../ui/Page";
 import { CreateKb, DeleteKb } from "./dialogs";
@@ -29,6 +30,7 @@ export default function KnowledgeBases(): ReactNode {
       title="Knowledge bases"
       actions={mayCreate && <Button onClick={() => go({ new: 1 })}>New knowledge base</Button>}
     >
+      <LimitWarning />
       <Loaded of={list}>
         {({ knowledgeBases }) =>
           knowledgeBases.length ? (

@@ -7,6 +7,7 @@ import { KbPage } from "../../ui/KbPage";
 import { Waiting } from "../../ui/Loaded";
 import { TabLinks } from "../../ui/TabLinks";
 import { FeedbackList } from "./FeedbackList";
+import { Frequent } from "./Frequent";
 import { Overview } from "./Overview";
 import { Questions } from "./Questions";
 import { Runs } from "./Runs";
@@ -15,6 +16,7 @@ import "./quality.css";
 
 const parts = [
   { id: "", label: "Overview", Part: Overview },
+  { id: "queries", label: "Top queries", Part: Frequent },
   { id: "feedback", label: "Feedback", Part: FeedbackList },
   { id: "unanswered", label: "Unanswered", Part: Unanswered },
   { id: "questions", label: "Test questions", Part: Questions },

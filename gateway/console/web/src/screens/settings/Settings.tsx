@@ -9,7 +9,7 @@ import { KbPage } from "../../ui/KbPage";
 import { Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
 import { save } from "../../ui/save";
-import { Chunking, Naming, Retrieval } from "./forms";
+import { Assistant, Chunking, Naming, Retrieval } from "./forms";
 import { Rules } from "./Rules";
 
 export default function Settings({ kb }: { kb: string }): ReactNode {
@@ -22,6 +22,7 @@ function Sections({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode 
     <Stack maw={860}>
       <Naming base={base} />
       <Retrieval base={base} />
+      <Assistant base={base} />
       <Chunking base={base} />
       {admin && <Rules kb={kb} />}
       <Export kb={kb} />

@@ -145,6 +145,55 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
   );
 }
 
+export function Assistant({ base }: { base: KnowledgeBase }): ReactNode {
+  const [own, effective] = [base.config?.assistant, base.effectiveConfig?.config?.assistant];
+  const path = (name: string): string => `config.assistant.${name}`;
+  const research = "config.retrieval.research";
+  const configIn = (form: FormData) => ({
+    assistant: {
+      instructions: typed(form, path("instructions")) || undefined,
+      greeting: typed(form, path("greeting")) || undefined,
+      starterQuestions: typed(form, path("starter_questions")) || undefined,
+    },
+    retrieval: { research: { true: true, false: false }[typed(form, research)] },
+  });
+  const text = (name: "instructions" | "greeting" | "starterQuestions") => ({
+    defaultValue: own?.[name],
+    placeholder: own?.[name] ? "" : effective?.[name],
+  });
+  return (
+    <SettingsForm
+      base={base}
+      title="Assistant"
+      about="Applies to chat in the console, the widget and the API."
+      values={(form) => ({ config: configIn(form) })}
+    >
+      <Textarea
+        name={path("instructions")}
+        label="Instructions"
+        description="The LLM gets them with every question, and might repeat them: include no secrets"
+        rows={4}
+        {...text("instructions")}
+      />
+      <Textarea name={path("greeting")} label="Greeting" rows={2} {...text("greeting")} />
+      <Textarea
+        name={path("starter_questions")}
+        label="Starter questions"
+        description="One per line"
+        rows={3}
+        {...text("starterQuestions")}
+      />
+      <NativeSelect
+        name={research}
+        label="Research by default"
+        description="Uses several times the LLM tokens. Public keys never get it"
+        data={switches}
+        defaultValue={String(base.config?.retrieval?.research ?? "")}
+      />
+    </SettingsForm>
+  );
+}
+
 export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
   const [own, effective] = [base.config?.chunking, base.effectiveConfig?.config?.chunking];
   const path = (name: string): string => `config.chunking.${name}`;

@@ -1,0 +1,36 @@
+import { Alert, Anchor } from "@mantine/core";
+import { TenantService } from "@v1/tenant_pb";
+import type { ReactNode } from "react";
+import { Link } from "wouter";
+import { useMay } from "../api/caller";
+import { useRead } from "../api/calls";
+import { idOf } from "./format";
+import { fullest, limitName, nearLimit, percentUsed } from "./limits";
+
+/** Reading the usage asks each knowledge base, so it is done rarely. */
+const everyMs = 300_000;
+/** Any larger upload reaches these limits, and then only waits. */
+const transient = ["concurrent_processing", "vector_operations_per_minute"];
+
+/** Warns editors and admins when the tenant nears a limit at which requests fail. */
+export function LimitWarning(): ReactNode {
+  const enabled = useMay("editor", "anywhere");
+  const read = useRead(TenantService.method.getUsage, {}, { enabled, staleTime: everyMs, refetchInterval: everyMs });
+  const near = fullest(read.data?.usage?.quotas ?? [])
+    .filter((quota) => !transient.includes(quota.metric) && percentUsed(quota) >= nearLimit)
+    .map((quota) => {
+      const where = quota.knowledgeBase && ` in ${idOf(quota.knowledgeBase)}`;
+      return `${limitName(quota)}${where}: ${Math.floor(percentUsed(quota))}% used. `;
+    });
+  return (
+    near.length > 0 && (
+      <Alert color="yellow" role="note">
+        {near.join("")}
+        Requests fail at the limit. An operator can raise it or change the tier.{" "}
+        <Anchor component={Link} to="/access/usage" c="inherit" inherit underline="always">
+          Show limits
+        </Anchor>
+      </Alert>
+    )
+  );
+}

@@ -1,0 +1,148 @@
+import { citedHits, copyOf, renderAnswer, type Statement } from "../text/answer";
+import { copyText, element, fill } from "../text/dom";
+import { titleOf, trailOf } from "../text/passage";
+import type { Hit } from "./api";
+import { addressOf, type Context, fileIcon, icon, iconButton, note, opener, problem, progress, thumbs } from "./parts";
+import { correctionNote, type Found } from "./search";
+
+interface End {
+  outcome?: string;
+  message?: string;
+  cutShort?: boolean;
+  partial?: boolean;
+}
+
+export interface AskResponse {
+  queuePosition?: number;
+  step?: { description?: string; error?: string };
+  found?: Found;
+  statement?: Statement;
+  end?: End;
+}
+
+/** What is kept of a turn. It has only the hits that are shown, by their index. */
+export interface Exchange {
+  question: string;
+  statements: Statement[];
+  hits: Record<number, Hit>;
+  end?: End;
+}
+
+/** The hits that stand in for an answer that cites none. */
+const closest = [1, 2, 3];
+
+/** A question, and its answer as it arrives. */
+export class Turn {
+  readonly root: HTMLElement;
+  failed = false;
+  private readonly steps = element("ol");
+  private readonly research: HTMLDetailsElement;
+  private readonly answer = element("div");
+  private readonly footer = element("div");
+
+  constructor(
+    private readonly context: Context,
+    private readonly exchange: Exchange,
+  ) {
+    const asked = element("p", { className: "question", dir: "auto" }, exchange.question);
+    const summary = element("summary", {}, context.labels.steps);
+    this.research = element("details", { className: "steps", hidden: true, open: true }, summary, this.steps);
+    this.root = element("article", { ariaBusy: "true" }, asked, this.research, this.answer, this.footer);
+    fill(this.footer, progress(context.labels.searching));
+    this.renderStatements();
+  }
+
+  kept(): Exchange {
+    const shown = [...closest, ...citedHits(this.exchange.statements)];
+    return { ...this.exchange, hits: Object.fromEntries(shown.map((position) => [position - 1, this.hit(position)])) };
+  }
+
+  receive({ queuePosition, step, found, statement, end }: AskResponse): void {
+    const { labels } = this.context;
+    if (queuePosition) {
+      fill(this.footer, progress(`${labels.waiting} ${queuePosition}`));
+    } else if (step) {
+      this.research.hidden = false;
+      this.steps.append(element("li", {}, step.description, step.error && ` (${step.error})`));
+      fill(this.footer, progress(labels.searching));
+    } else if (found) {
+      this.exchange.hits = found.hits ?? [];
+      this.answer.before(correctionNote(this.context, found) || "");
+      fill(this.footer, progress(labels.writing));
+    } else if (statement) {
+      if (this.exchange.statements.push(statement) === 1) this.research.open = false;
+      this.renderStatements();
+    } else if (end) {
+      this.exchange.end = end;
+      this.finish();
+    }
+  }
+
+  /** An answer without an end was stopped, or its page was left. */
+  finish(): void {
+    if (this.root.ariaBusy !== "true") return;
+    this.root.ariaBusy = "false";
+    const { labels } = this.context;
+    const { question, statements, end } = this.exchange;
+    const cited = citedHits(statements).map((position) => this.hit(position));
+    const sources = cited.length === 0 && end ? closest.flatMap((position) => this.hit(position) ?? []) : cited;
+    const rows = sources.map((hit, i) => this.source(hit, cited.length && i + 1));
+    const title = cited.length > 0 ? labels.sources : labels.closestSources;
+    const actions = thumbs(this.context, question, cited[0]);
+    if (statements.length > 0) actions.prepend(this.copyButton());
+    fill(
+      this.footer,
+      end?.outcome === "ANSWER_OUTCOME_NOT_FOUND" && element("p", { className: "prose" }, labels.notFound),
+      end ? end.cutShort && note(labels.cutShort) : note(labels.stopped),
+      end?.partial && note(end.message),
+      rows.length > 0 && element("p", { className: "label" }, title),
+      rows.length > 0 && element("ol", { className: "sources", ariaLabel: title }, ...rows),
+      end && end.outcome !== "ANSWER_OUTCOME_COURTESY" && actions,
+    );
+  }
+
+  fail(error: unknown, retry: () => void): void {
+    this.failed = true;
+    fill(this.footer, problem(this.context.labels, error, retry));
+    this.root.ariaBusy = "false";
+  }
+
+  private hit(position: number): Hit {
+    return this.exchange.hits[position - 1] as Hit;
+  }
+
+  private renderStatements(): void {
+    const { api, labels } = this.context;
+    const cite = (position: number, number: number): Node => {
+      const title = titleOf(this.hit(position));
+      const ariaLabel = `${labels.source} ${number}: ${title}`;
+      return Object.assign(opener(this.context, this.hit(position), "citation", String(number)), { title, ariaLabel });
+    };
+    fill(this.answer, renderAnswer(this.exchange.statements, cite, api.server, labels));
+  }
+
+  /** `number` is 0 for a hit that is not cited. */
+  private source(hit: Hit, number: number): HTMLElement {
+    const name = titleOf(hit);
+    const place = [trailOf(hit, name), hit.page && `${this.context.labels.page} ${hit.page}`]
+      .filter(Boolean)
+      .join(" · ");
+    const text = element("span", {}, element("b", { dir: "auto" }, name), element("small", { dir: "auto" }, place));
+    const badge = number > 0 && element("span", { className: "citation" }, String(number));
+    return element("li", {}, opener(this.context, hit, "source", fileIcon(hit.mediaType), text, badge));
+  }
+
+  private copyButton(): HTMLElement {
+    const { labels } = this.context;
+    const source = (at: number): string => `${titleOf(this.hit(at))} ${addressOf(this.hit(at)) ?? ""}`.trim();
+    const show = (copied: boolean): void => {
+      control.ariaLabel = control.title = copied ? labels.copied : labels.copy;
+      fill(control, icon(copied ? "done" : "copy"));
+    };
+    const control = iconButton("copy", labels.copy, () =>
+      copyText(copyOf(this.exchange.statements, source, labels)).then(show),
+    );
+    control.onblur = () => show(false);
+    return control;
+  }
+}
