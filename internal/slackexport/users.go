@@ -9,6 +9,12 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // maxFileBytes is the size of the largest file of a Slack export that is held in memory.
@@ -36,7 +42,11 @@ func ReadUsers(r io.Reader) (s Users) {
 			RealName string `json:"real_name"`
 		} `json:"profile"`
 	}
-	if json.NewDecoder(io.LimitReader(r, maxFileBytes)).Decode(&users) != nil {
+	data, err := io.ReadAll(io.LimitReader(r, maxFileBytes))
+	if data = decodeBOM(data); !utf8.Valid(data) {
+		data, _ = charmap.Windows1252.NewDecoder().Bytes(data) // it accepts every byte
+	}
+	if err != nil || json.Unmarshal(data, &users) != nil {
 		return nil
 	}
 	for _, u := range users {
@@ -61,7 +71,7 @@ func (s Users) AddNames(day io.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	var messages []map[string]json.RawMessage
-	if len(data) == maxFileBytes || json.Unmarshal(data, &messages) != nil {
+	if len(data) == maxFileBytes || json.Unmarshal(decodeBOM(data), &messages) != nil {
 		return io.MultiReader(bytes.NewReader(data), day), nil
 	}
 	for _, message := range messages {
@@ -74,7 +84,7 @@ func (s Users) AddNames(day io.Reader) (io.Reader, error) {
 func (s Users) nameAuthor(message map[string]json.RawMessage) {
 	var user string
 	if json.Unmarshal(message["user"], &user) == nil && s[user] != "" && message["user_profile"] == nil {
-		message["user_profile"], _ = json.Marshal(map[string]string{"real_name": s[user]}) // strings always encode
+		message["user_profile"] = fmt.Appendf(nil, `{"real_name":%s}`, quote(s[user]))
 	}
 }
 
@@ -83,7 +93,7 @@ func (s Users) nameMentions(data []byte) []byte {
 	return mentionPattern.ReplaceAllFunc(data, func(mention []byte) []byte {
 		ids := mentionPattern.FindSubmatch(mention)
 		name := s[string(ids[1])+string(ids[2])]
-		quoted, _ := json.Marshal(name) // strings always encode
+		quoted := quote(name)
 		switch {
 		case name == "":
 			return mention
@@ -92,4 +102,23 @@ func (s Users) nameMentions(data []byte) []byte {
 		}
 		return fmt.Appendf(nil, `%s,"user_name":%s`, mention, quoted)
 	})
+}
+
+// decodeBOM converts a file with a byte order mark to plain UTF-8.
+func decodeBOM(data []byte) []byte {
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // invalid input is replaced
+	return decoded
+}
+
+// quote returns a JSON string in ASCII, which is valid in whatever code page the messages have.
+func quote(name string) (out []byte) {
+	quoted, _ := json.Marshal(name) // strings always encode
+	for _, unit := range utf16.Encode(bytes.Runes(quoted)) {
+		if unit < utf8.RuneSelf {
+			out = append(out, byte(unit))
+		} else {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return out
 }
