@@ -17,6 +17,7 @@ const needsOCR = "OCR is required: ask an operator to install tesseract (Debian:
 type scans struct {
 	job                                 *core.Job
 	done, doubtful, empty, failed, late []int
+	partial                             []int // with ruled rows that were not read
 	cause                               error // of the first that failed
 }
 
@@ -47,6 +48,8 @@ func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLin
 			continue
 		case texts[i].Doubtful:
 			s.doubtful = append(s.doubtful, first+i)
+		case drawn.missesRows(texts[i].Words):
+			s.partial = append(s.partial, first+i)
 		}
 		s.done = append(s.done, first+i)
 	}
@@ -103,6 +106,7 @@ func (s *scans) tell(out *pipeline.Parsed) {
 		}
 	}
 	say(s.doubtful, "OCR confidence is low on ", ": the image quality is poor, or its language is not in ocr.languages")
+	say(s.partial, "OCR found no text in rows of a ruled table or chart on ", "")
 	say(s.empty, "OCR found no text on ", "")
 	say(s.failed, "OCR failed on ", why)
 	say(s.late, "the OCR time limit (ocr.document_time) was reached before ", "; split the file")

@@ -268,6 +268,7 @@ func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 	}
 	grey := deskew(&image.Gray{Pix: pixels.Buffer, Stride: len(pixels.Buffer) / height, Rect: image.Rect(0, 0, width, height)})
 	out.rules = clean(grey, scanDPI)
+	out.rows = filledRows(grey, out.rules, scanDPI)
 	out.data, err = encodeGrey(grey)
 	return out, err
 }

@@ -107,10 +107,11 @@ func scanOfImage(decoded image.Image, file []byte) (scan, error) {
 	}
 	before := crc32.ChecksumIEEE(grey.Pix)
 	grey = deskew(grey)
-	rules := clean(grey, max(max(grey.Rect.Dx(), grey.Rect.Dy())/pageInches, 150))
+	dpi := max(max(grey.Rect.Dx(), grey.Rect.Dy())/pageInches, 150)
+	rules := clean(grey, dpi)
 	if file != nil && crc32.ChecksumIEEE(grey.Pix) == before {
 		return scan{data: file}, nil
 	}
 	data, err := encodeGrey(grey)
-	return scan{data, rules}, err
+	return scan{data, rules, filledRows(grey, rules, dpi)}, err
 }

@@ -78,6 +78,33 @@ func TestTheRulesOfATiltedScanAreErased_K4(t *testing.T) {
 	}
 }
 
+func TestRuledRowsThatOCRSkipsAreAWarning_K4(t *testing.T) {
+	page := whitePage(image.Pt(300, 200))
+	words := []core.Word{{Text: "Stock", Box: image.Rect(30, 5, 90, 20)}}
+	for y := 30; y < 190; y += 40 {
+		ink := []image.Rectangle{image.Rect(20, y, 280, y+2), image.Rect(20, y+4, 280, y+6)} // a double rule
+		for x := 30; x < 150; x += 8 {
+			ink = append(ink, image.Rect(x, y+15, x+2, y+29))
+		}
+		for _, r := range ink {
+			draw.Draw(page, r, image.Black, image.Point{}, draw.Src)
+		}
+		words = append(words, core.Word{Text: "Lamps", Box: image.Rect(30, y+15, 150, y+29), Line: y})
+	}
+	var file bytes.Buffer
+	if err := tiff.Encode(&file, page, nil); err != nil {
+		t.Fatal(err)
+	}
+	for warnings, found := range [][]core.Word{words, words[:1]} {
+		p, err := withOCR(t, file.Bytes(), func(core.Picture) ([]core.Recognized, error) {
+			return []core.Recognized{{Text: "Stock", Words: found}}, nil
+		})
+		if err != nil || len(p.Warnings) != warnings {
+			t.Errorf("with %d words: %+v, %v", len(found), p, err)
+		}
+	}
+}
+
 func TestASidewaysScanKeepsTheLinesOfOCR_K4(t *testing.T) {
 	words := []core.Word{{Text: "Carpets", Box: image.Rect(10, 300, 35, 400)}, {Text: "West", Box: image.Rect(10, 200, 35, 280)}}
 	if lines := placedLines(words, nil); lines != nil {

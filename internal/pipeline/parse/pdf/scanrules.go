@@ -5,6 +5,8 @@ import (
 	"image"
 	"image/png"
 	"slices"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // scan is a picture for OCR, and the rules that were erased from it. Tesseract takes a ruled table
@@ -12,6 +14,7 @@ import (
 type scan struct {
 	data  []byte
 	rules []image.Rectangle
+	rows  []image.Rectangle // see [filledRows]
 }
 
 // darkBelow is the shade of grey below which a pixel may be part of a rule or a background.
@@ -42,6 +45,16 @@ func (r raster) dark(line, at int) bool {
 	return line >= 0 && line < r.lines && r.pix[line*r.across+at*r.along] < darkBelow
 }
 
+// endsWithin reports whether the ink at a point ends within a width in a direction. A double rule has more ink after that.
+func (r raster) endsWithin(line, at, direction, width int) bool {
+	for n := 1; n <= width; n++ {
+		if !r.dark(line+n*direction, at) {
+			return true
+		}
+	}
+	return false
+}
+
 // stroke is a run of dark pixels in a row or column.
 type stroke struct{ line, from, to int }
 
@@ -62,7 +75,7 @@ func (r raster) strokes(length, width int) (out []stroke) {
 			}
 			thin := 0
 			for i := s.from; i < s.to; i += step {
-				if !r.dark(line-width, i) && !r.dark(line+width, i) {
+				if r.endsWithin(line, i, -1, width) && r.endsWithin(line, i, 1, width) {
 					thin += step
 				}
 			}
@@ -102,4 +115,45 @@ func eraseRules(grey *image.Gray, dpi int) (rules []image.Rectangle) {
 		rules = append(rules, image.Rect(s.line, s.from, s.line+1, s.to))
 	}
 	return rules
+}
+
+// filledRows returns the areas between two erased horizontal rules that have as much ink as a few words.
+func filledRows(grey *image.Gray, rules []image.Rectangle, dpi int) (rows []image.Rectangle) {
+	var above image.Rectangle
+	for _, rule := range rules {
+		gap := rule.Min.Y - above.Max.Y
+		switch {
+		case rule.Dy() > 1:
+		case gap < dpi/10:
+			above = above.Union(rule)
+		default:
+			if row := image.Rect(above.Min.X, above.Max.Y, above.Max.X, rule.Min.Y); gap < dpi && countInk(grey, row) > dpi*dpi/100 {
+				rows = append(rows, row)
+			}
+			above = rule
+		}
+	}
+	return rows
+}
+
+func countInk(grey *image.Gray, area image.Rectangle) (n int) {
+	for y := area.Min.Y; y < area.Max.Y; y++ {
+		for x := area.Min.X; x < area.Max.X; x++ {
+			if grey.GrayAt(x, y).Y < darkBelow {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// missesRows reports whether OCR has found no word in several filled rows. Without word boxes that is not known.
+func (s scan) missesRows(words []core.Word) bool {
+	missed := 0
+	for _, row := range s.rows {
+		if !slices.ContainsFunc(words, func(w core.Word) bool { return w.Box.Overlaps(row) }) {
+			missed++
+		}
+	}
+	return len(words) > 0 && missed > 1
 }
