@@ -2,6 +2,7 @@
 # Runs the tests: `test.sh` every kind once, `test.sh long` with repetition (see internal/testsize), and
 # `test.sh short` the quick ones. It installs missing programs that tests need, and says so.
 set -euo pipefail
+unset OPENAI_API_KEY OPENAI_BASE_URL OPENAI_MODEL OLLAMA_HOST OLLAMA_MODEL # a development server would use that LLM
 cd "$(dirname "$0")/.."
 
 # Stores sync each write, which takes milliseconds on a disk and no time in memory. No test needs
