@@ -45,6 +45,7 @@ type fake struct {
 	granaryv1connect.UnimplementedEventServiceHandler
 	granaryv1connect.UnimplementedTenantServiceHandler
 	granaryv1connect.UnimplementedClusterServiceHandler
+	granaryv1connect.UnimplementedAccessServiceHandler
 
 	mu       sync.Mutex
 	requests []proto.Message // as they came
