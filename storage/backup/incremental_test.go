@@ -246,3 +246,14 @@ func TestO4_OnlyTheHolderOfTheLockWritesABackup(t *testing.T) {
 		t.Errorf("after it lost the lock, the first writer published %v: %v", files, err)
 	}
 }
+
+func TestO4_APackEndsBetweenTwoBlobs(t *testing.T) {
+	dir := backup.Directory{Path: t.TempDir(), StoreID: "s"}
+	s, large := newBlobStore(t, dir), strings.Repeat("z", 4<<20+1)
+	for i := range 17 {
+		s.blobs[fmt.Sprint(i)] = large
+	}
+	if s.expectWhole(s.backUp()); len(dataFiles(dir, ".pack")) != 2 {
+		t.Errorf("the packs are %v", dataFiles(dir, ".pack"))
+	}
+}

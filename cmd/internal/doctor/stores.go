@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/postgres"
@@ -67,6 +68,10 @@ func Bucket(name, location string, open func() (*s3.Client, error)) Check {
 func BucketStatus(location string, check func(context.Context) (warnings []string, err error)) Check {
 	return Check{"bucket", location, func(ctx context.Context, r *Report) {
 		warnings, err := check(ctx)
+		if errors.Is(err, journal.ErrUnavailable) && !errors.Is(err, journal.ErrBucketUnavailable) {
+			r.Warnf("Fix the database first.", "not checked: %s", describeError(err))
+			return
+		}
 		r.Failed(bucketFix, err)
 		for _, w := range warnings {
 			r.Warnf("See docs/guides/object-storage.md.", "%s", w)
@@ -80,7 +85,7 @@ func BackupAge(s *backup.Schedule) Check {
 	return Check{"backups", "the newest backup is recent", func(_ context.Context, r *Report) {
 		if created := s.Status().Newest.Created; created.IsZero() {
 			r.Warnf(fix, "there is no scheduled backup yet")
-		} else if time.Since(created) > 2*s.Every {
+		} else if time.Since(created) > 2*s.Every+time.Minute { // the status may be a minute old
 			r.Warnf(fix, "the newest backup is from %s", created.Format(time.RFC3339))
 		}
 	}}

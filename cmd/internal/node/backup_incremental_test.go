@@ -161,3 +161,23 @@ func TestO4_ABackupAfterOnePercentChangedWritesAtMostFivePercent(t *testing.T) {
 		}
 	}
 }
+
+func TestO4_IncrementalBackupInABucketRestoresAReusedAndAReencryptedFile(t *testing.T) {
+	testsize.Long(t)
+	t.Parallel()
+	w := &incrementalWorld{backupWorld: newBackupWorld(t)}
+	bucket := bucketWorld{backupWorld: w.backupWorld, server: s3test.Start(t)}
+	w.s = w.start("", bucket.configureBucket, func(c *node.Config) {
+		c.Bucket.Name, c.Backup = "", node.BackupConfig{Directory: "s3://" + s3test.Bucket + "/backups", Keep: 1, Incremental: true}
+	})
+	w.populate(w.s)
+	want := w.observe(w.s.Clients, "farm")
+	w.backUp()
+	for range 2 {
+		file, _ := w.backUp()
+		data := t.TempDir()
+		bucket.expectOutput(w.s, "is restored", "backup", "restore", file, "--master-key-file", w.masterKey, "--data", data)
+		w.expectSame(w.start(data).Clients, "farm", want)
+		w.must(w.s.Operator.Keys.ReencryptTenant(t.Context(), &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))
+	}
+}

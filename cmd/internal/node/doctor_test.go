@@ -211,6 +211,8 @@ func TestO4_DoctorNamesTheProblemsOfACluster(t *testing.T) {
 
 	second.Actors.Cut()
 	expectFindings(t, runDoctor(t, first), "error ports RPC port of node n2 .*on n1", "error ports not checked.*on n2", "error health NODE_UNREACHABLE")
+	c.Nodes[0].Store.Cut()
+	expectFindings(t, runDoctor(t, first), "error database", "error health STORE_UNAVAILABLE", "warning bucket not checked")
 }
 
 func TestO4_DoctorBundleHasNoSecretsOrText(t *testing.T) {
