@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// SampleRows is how many records [Infer] should see.
+// SampleRows is how many records [File.Infer] should see.
 const SampleRows = 1000
 
 // Roles name the fields that are more than metadata. A nil role is to be inferred, and an empty one is not used.
@@ -52,16 +52,16 @@ type sample struct {
 	rows   int
 }
 
-// Infer completes the roles and finds the types of fields. columns is the header of a table.
-func Infer(roles Roles, columns []string, rows []Row) (*Mapping, error) {
-	s := &sample{names: slices.Clone(columns), values: make(map[string][]any)}
+// Infer completes the roles and finds the types of fields. rows are the first of the file.
+func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
+	s := &sample{names: slices.Clone(f.columns), values: make(map[string][]any)}
 	for _, r := range rows {
 		s.rows += min(1, len(r.Fields))
 		for name, value := range r.Fields {
 			s.values[name] = append(s.values[name], value)
 		}
 	}
-	if columns == nil {
+	if f.columns == nil {
 		s.names = slices.Sorted(maps.Keys(s.values))
 	}
 	m := &Mapping{Roles: roles, Types: make(map[string]string), Omitted: make(map[string]int), notations: make(map[string]notation), needsDate: roles.Date != nil}
@@ -71,8 +71,9 @@ func Infer(roles Roles, columns []string, rows []Row) (*Mapping, error) {
 		}
 	}
 	s.names = slices.DeleteFunc(s.names, func(name string) bool { return m.isHidden(name) || s.values[name] == nil })
+	m.numbers = s.numberNotation(f.separator)
 	for _, name := range s.names {
-		m.notations[name] = notationOf(s.values[name])
+		m.notations[name] = notationOf(s.values[name], m.numbers)
 	}
 	s.inferRoles(m)
 	for _, name := range s.names {
@@ -84,6 +85,24 @@ func Infer(roles Roles, columns []string, rows []Row) (*Mapping, error) {
 		}
 	}
 	return m, nil
+}
+
+// numberNotation decides what 1.234 and 1,234 mean, by the columns that leave no doubt.
+func (s *sample) numberNotation(separator string) notation {
+	var hasPoint, hasComma bool
+	for _, values := range s.values {
+		point, comma := pointNumber.readsAll(values), commaNumber.readsAll(values)
+		hasPoint, hasComma = hasPoint || point && !comma, hasComma || comma && !point
+	}
+	switch {
+	case hasPoint && !hasComma:
+		return pointNumber
+	case hasComma && !hasPoint && (separator == ";" || separator == "\t"):
+		return commaNumber
+	case separator == ";", hasComma && separator != "": // a workbook has real numbers
+		return wholeNumber
+	}
+	return plainNumber
 }
 
 // resolve spells the fields of a role as the file does.

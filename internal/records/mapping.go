@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,7 +36,8 @@ type Mapping struct {
 	IDPrefix string            `json:"-"`
 
 	notations map[string]notation
-	needsDate bool // an unreadable date fails its record
+	numbers   notation // preferred for cells
+	needsDate bool     // an unreadable date fails its record
 }
 
 // Record converts a row. With an error, the result still has the document id if that is known.
@@ -93,6 +95,9 @@ func (m *Mapping) id(row Row) (string, error) {
 		if textOf(row.Fields[name]) == "" {
 			return "", fmt.Errorf("the record has no id in %q", name)
 		}
+	}
+	if number, ok := row.Fields[m.ID[0]].(json.Number); ok && len(m.ID) == 1 {
+		return strings.TrimSuffix(number.String(), ".0"), nil // pandas writes integers so if one is missing
 	}
 	return join(row, m.ID, "_"), nil
 }
@@ -171,7 +176,7 @@ func (m *Mapping) value(field string, value any) *v1.MetadataValue {
 	text, isText := stringOf(value)
 	read, sampled := m.notations[field]
 	if isText && !sampled {
-		read = notationOf([]any{value})
+		read = notationOf([]any{value}, m.numbers)
 	}
 	if isText && read != nil {
 		if v := read(text); v != nil || isPlaceholder(text) {
@@ -190,7 +195,7 @@ func (m *Mapping) time(field string, value any) *timestamppb.Timestamp {
 	if t := m.value(field, text).GetTime(); t != nil {
 		return t
 	}
-	if read := notationOf([]any{text}); read != nil {
+	if read := notationOf([]any{text}, m.numbers); read != nil {
 		return read(text).GetTime()
 	}
 	return epochTime(text)

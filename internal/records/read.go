@@ -53,7 +53,9 @@ type File struct {
 	Sheet    string       // of a workbook; "": the first
 	Note     func(string) // is told what was guessed or skipped
 
-	Columns []string // the header of a table, set before its first row
+	// Set before the first row of a table.
+	columns   []string
+	separator string
 }
 
 // Read calls yield for each record until it returns false. An error means that the rest of the file is unknown.

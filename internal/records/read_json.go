@@ -19,6 +19,8 @@ var (
 	wrappedStart = regexp.MustCompile(`^\s*\{[^\[]*"([^"]*)"\s*:\s*\[\s*\{`)
 	// indentedStart matches the beginning of an object that spans lines.
 	indentedStart = regexp.MustCompile(`^\s*\{[ \t]*[\r\n]`)
+
+	stringOrNaN = regexp.MustCompile(`"(\\.|[^"\\])*"|NaN`)
 )
 
 // readJSON tells the layouts of JSON apart.
@@ -128,6 +130,14 @@ func parseObject(line int, data []byte) Row {
 		return Row{Line: line, Err: errNotUTF8}
 	case data[0] != '{':
 		return Row{Line: line, Err: errors.New("the record is not a JSON object")}
+	}
+	if bytes.Contains(data, []byte("NaN")) { // Python writes missing values so
+		data = stringOrNaN.ReplaceAllFunc(data, func(token []byte) []byte {
+			if token[0] == '"' {
+				return token
+			}
+			return []byte("null")
+		})
 	}
 	var object map[string]any
 	d := json.NewDecoder(bytes.NewReader(data))

@@ -22,7 +22,8 @@ const (
 
 func (f *File) readDelimited(in io.Reader, usual string, yield func(Row) bool) error {
 	t := &table{file: f, yield: yield}
-	return t.finish(textdoc.ReadRows(in, usual, t.add))
+	f.separator = usual
+	return t.finish(textdoc.ReadRows(in, &f.separator, t.add))
 }
 
 // readWorkbook holds the compressed file and its shared strings in memory, and streams the rows.
@@ -127,10 +128,10 @@ func (t *table) findHeader() {
 }
 
 func (t *table) addColumn(name string) {
-	for name == "" || slices.Contains(t.file.Columns, name) {
-		name = fmt.Sprintf("%s_%d", core.OrDefault(name, "column"), len(t.file.Columns)+1)
+	for name == "" || slices.Contains(t.file.columns, name) {
+		name = fmt.Sprintf("%s_%d", core.OrDefault(name, "column"), len(t.file.columns)+1)
 	}
-	t.file.Columns = append(t.file.Columns, name)
+	t.file.columns = append(t.file.columns, name)
 }
 
 func (t *table) emit(r tableRow) {
@@ -149,14 +150,14 @@ func (t *table) fields(r tableRow) (map[string]any, error) {
 	}
 	fields := make(map[string]any, len(r.cells))
 	for i, text := range r.cells {
-		if i == len(t.file.Columns) {
+		if i == len(t.file.columns) {
 			t.addColumn("")
 		}
 		if !utf8.ValidString(text) {
 			return nil, errNotUTF8
 		}
 		if text != "" {
-			fields[t.file.Columns[i]] = cell(core.FeedLines(strings.ReplaceAll(text, "\r\n", "\n")))
+			fields[t.file.columns[i]] = cell(core.FeedLines(strings.ReplaceAll(text, "\r\n", "\n")))
 		}
 	}
 	return fields, nil

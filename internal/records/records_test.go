@@ -18,7 +18,7 @@ func convert(t *testing.T, name, data string, roles Roles) (lines []string) {
 	var rows []Row
 	f := &File{Name: name, Data: strings.NewReader(data), Note: func(string) {}}
 	readErr := f.Read(t.Context(), func(r Row) bool { rows = append(rows, r); return true })
-	m, err := Infer(roles, f.Columns, rows)
+	m, err := f.Infer(roles, rows)
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -65,7 +65,7 @@ var files = []struct {
 		"\r\n\n" + `{"id": 2, "body": "cut` + "\n[1]\n" + `{"body": "b"}` + "\n" + `{"id": "a/b", "body": "c"}`, Roles{},
 		[]string{`1 1234567890123456789 "VPN\n\nIt drops." {"by.age":3,"tags":["a"],"zip":"12"}`, "3 the record is not valid JSON", "4 the record is not a JSON object",
 			"5 the record has no id", `6 a-b-c14cddc033f64b9d "c" {"id":"a/b"}`}},
-	{"array.json", "\ufeff[\n" + `{"id": 1, "text": "} \" ]"}, {"id": NaN},` + "\n" + `{"id": 3,` + "\n" + `"text": "b"}, 7]`, Roles{},
+	{"array.json", "\ufeff[\n" + `{"id": 1, "text": "} \" ]"}, {"id": ?},` + "\n" + `{"id": 3,` + "\n" + `"text": "b"}, 7]`, Roles{},
 		[]string{`2 1 "} \" ]"`, "2 the record is not valid JSON", `3 3 "b"`, "4 the record is not a JSON object"}},
 	{"cut.json", `[{"id": 1, "text": "a"},`, Roles{}, []string{`1 1 "a"`, "the file ends inside"}},
 	{"qdrant.json", `{"result": {"points": [{"id": 1, "payload": {"text": "a", "n": 2}, "vector": [1, 0.5]}, {"id": 2, "payload": {"text": "a"}, "vector": [1, null]}], "next": 3}}`, Roles{},
@@ -74,6 +74,10 @@ var files = []struct {
 	{"types.csv", "Stock list\n\nSKU;Description;zip;price;sold;Date\r\nA;\"two\r\nlines\";01234;1.200,50;TRUE;31.01.2027\r\nB;x;90210;n/a;false;01.02.2027\r\n", Roles{},
 		[]string{`4 A "two\nlines" {"Date":"2027-01-31T00:00:00Z","price":1200.5,"sold":true,"zip":"01234"} 2027-01-31`, `6 B "x" {"Date":"2027-02-01T00:00:00Z","sold":false,"zip":"90210"}`}},
 	{"ambiguous.csv", "id,text,n,day\n1,a,\"1,234\",01/02/2027\n", Roles{}, []string{`{"day":"01/02/2027","n":"1,234"}`}},
+	{"german.csv", "id;text;n;price\n1;a;4.000;2,5\n", Roles{}, []string{`{"n":4000,"price":2.5}`}},
+	{"english.csv", "id;text;n;price\n1;a;4,000;2.5\n", Roles{}, []string{`{"n":4000,"price":2.5}`}},
+	{"either.csv", "id;text;n;ip\n1;a;4.000;192.168.100.200\n", Roles{}, []string{`{"ip":"192.168.100.200","n":"4.000"}`}},
+	{"pandas.jsonl", `{"id": 7.0, "text": "a NaN", "n": NaN}`, Roles{}, []string{`1 7 "a NaN" {}`}},
 	{"dates.csv", "id,text,day\n1,a,01/02/2027\n2,b,1800000000\n", Roles{Date: []string{"Day"}}, []string{"2 the date", "} 2027-01-15"}},
 	{"bad rows.csv", "id,text\n1,\"open\n2,a,b\n3,\n4,fine\n", Roles{}, []string{"2 a quotation mark", "3 the row has 3 fields", "4 the record has no text", `5 4 "fine"`}},
 	{"windows.csv", "id,text\n1,Gr\xfc\xdfe aus M\xfcnchen\n", Roles{}, []string{"Grüße aus München"}},

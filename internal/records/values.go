@@ -28,12 +28,11 @@ var (
 		timeNotation(`^.{5,13}[ -]\d{4}`, "2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006"),
 	}
 	// Leading zeros and plus signs belong to codes and telephone numbers.
+	wholeNumber   = numberNotation(`^[-−]?(0|[1-9]\d*)$`)
 	plainNumber   = numberNotation(`^[-−]?(0|[1-9]\d*)(\.\d+)?([eE][-+]\d+)?$`)
-	cellNotations = append([]notation{
-		numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?$`, ",", ""),
-		numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(\.\d{3})+)(,\d+)?$`, ".", "", ",", "."),
-		parseBoolean, parseList,
-	}, timeNotations...)
+	pointNumber   = numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?([eE][-+]\d+)?$`, ",", "")
+	commaNumber   = numberNotation(`^[-−]?(0|[1-9]\d*|[1-9]\d{0,2}([.\x{a0}\x{202f}]\d{3}){1,2})(,\d+)?$`, ".", "", "\u00a0", "", "\u202f", "", ",", ".") // four groups may be an IP address
+	cellNotations = append([]notation{pointNumber, commaNumber, parseBoolean, parseList}, timeNotations...)
 )
 
 func numberNotation(pattern string, replacements ...string) notation {
@@ -87,27 +86,30 @@ func isPlaceholder(text string) bool {
 	return slices.Contains([]string{"-", "na", "n/a", "#n/a", "nan", "null", "none", `\n`, "#div/0!", "#value!", "#ref!"}, strings.ToLower(text))
 }
 
-// notationOf returns the notation that reads all texts among the values of a field. It returns nil if none does, or
-// if two disagree, as about 01/02/2024 or 1,234.
-func notationOf(values []any) (found notation) {
-	candidates, texts := timeNotations, []string(nil) // JSON has its own numbers
+// readsAll reports whether n reads all strings among the values, of which there must be one.
+func (n notation) readsAll(values []any) (some bool) {
 	for _, v := range values {
-		if _, ok := v.(cell); ok {
-			candidates = cellNotations
-		}
 		if text, ok := stringOf(v); ok && !isPlaceholder(text) {
-			texts = append(texts, text)
+			if some = true; n(text) == nil {
+				return false
+			}
 		}
 	}
-	readsAll := func(n notation) bool {
-		return len(texts) > 0 && !slices.ContainsFunc(texts, func(text string) bool { return n(text) == nil })
-	}
-	if len(candidates) == len(cellNotations) && readsAll(plainNumber) {
-		return plainNumber
+	return some
+}
+
+// notationOf returns the notation that reads all values of a field. It returns nil if none does, or if two disagree,
+// as about 01/02/2024. For the cells of a table, numbers comes first.
+func notationOf(values []any, numbers notation) (found notation) {
+	candidates := timeNotations // JSON has its own numbers
+	if _, ok := values[0].(cell); ok {
+		if candidates = cellNotations; numbers.readsAll(values) {
+			return numbers
+		}
 	}
 	for _, n := range candidates {
 		switch {
-		case !readsAll(n):
+		case !n.readsAll(values):
 		case found == nil:
 			found = n
 		default:

@@ -115,7 +115,7 @@ func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err
 	var held []records.Row
 	release := func() {
 		if im.Fields == nil {
-			err = im.infer(file.Columns, held)
+			err = im.infer(file, held)
 		}
 		for ; len(held) > 0 && err == nil; held = held[1:] {
 			err = cmp.Or(ctx.Err(), each(held[0]))

@@ -52,8 +52,8 @@ func (im *importer) notef(format string, args ...any) {
 }
 
 // infer sets the mapping and shows it.
-func (im *importer) infer(columns []string, sample []records.Row) error {
-	m, err := records.Infer(im.roles, columns, sample)
+func (im *importer) infer(file *records.File, sample []records.Row) error {
+	m, err := file.Infer(im.roles, sample)
 	if err != nil {
 		return cmdutil.Usagef("%s: %v", im.name, err)
 	}

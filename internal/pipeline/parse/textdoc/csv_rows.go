@@ -10,9 +10,11 @@ import (
 // maxRowBytes is how far ReadRows looks ahead, and so the size of the longest row.
 const maxRowBytes = 8 << 20
 
-// ReadRows streams delimited text in UTF-8 until yield returns false. usual is the separator that the file's name
-// suggests. line is where a row begins, and unclosed reports a quotation mark in it that nothing closes.
-func ReadRows(in io.Reader, usual string, yield func(line int, cells []string, unclosed bool) bool) error {
+// ReadRows streams delimited text in UTF-8 until yield returns false. separator is the one that the file's name
+// suggests, and is set to the actual one.
+//
+// line is where a row begins, and unclosed reports a quotation mark in it that nothing closes.
+func ReadRows(in io.Reader, separator *string, yield func(line int, cells []string, unclosed bool) bool) error {
 	var r csvReader
 	for line, atEnd := 1, false; ; {
 		if !atEnd && len(r.rest) < maxRowBytes {
@@ -28,10 +30,11 @@ func ReadRows(in io.Reader, usual string, yield func(line int, cells []string, u
 		}
 		if r.sep == "" {
 			if r.rest, r.sep = declaredSeparator(before); r.sep == "" {
-				r.sep = sniffSeparator(before, usual)
+				r.sep = sniffSeparator(before, *separator)
 			} else {
 				r.rest, line = strings.TrimPrefix(r.rest, "\n"), line+1
 			}
+			*separator = r.sep
 			continue
 		}
 		r.unclosed = 0
