@@ -8,7 +8,7 @@ from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 
-from granary_client import Granary, GranaryError, errors, v1
+from granary_client import Granary, GranaryError, errors, record, v1
 from granary_client._sources import NO_TEXT, escape, is_skipped, normalize, stable_id
 
 from .server import WIRE, async_granary, fail, granary
@@ -92,6 +92,17 @@ class Client(unittest.TestCase):
         self.assertEqual([one.text for one in kb.suggest("trans")], ["Transport"])
         self.assertEqual([one.value for one in kb.facets("metadata.tags", value_prefix="d").facets[0].values], ["devops"])
         self.assertEqual([one.display_name for one in kb.documents(order_by="name")], ["deploy", "travel"])
+
+    def test_records_with_own_vectors_n5(self) -> None:
+        kb = self.granary.create_kb("records", model="external:m/2")
+        bad = [record(i, "x", vector=[float("nan"), 1], metadata={f"k{n}": n for n in range(60)}) for i in range(1001)]
+        results = kb.upsert([*bad, record("a", "Rye.", vector=[1, 0], metadata={"tons": 7, "old": True})])
+        self.assertEqual([one.reason for one in results], ["VECTOR_INVALID"] * 1001 + [""])
+        results = kb.update_metadata({"a": {"tons": 8, "old": None}, "gone": {}})
+        self.assertEqual([one.reason for one in results], ["", "DOCUMENT_NOT_FOUND"])
+        self.assertEqual(kb.document("a").metadata, {"tons": "8"})
+        kb.add_chunks([v1.SourceChunk(text="Oats.", vector=[0, 1])], id="b", wait=True)
+        self.assertEqual(kb.search("grain", vector=[0, 1]).hits[0].text, "Oats.")
 
     def test_an_access_rule_hides_a_document(self) -> None:
         kb = self.granary.create_kb("rules")

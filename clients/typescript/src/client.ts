@@ -79,11 +79,12 @@ export class Granary {
   /** Creates a knowledge base. With `existOk`, an existing one is returned instead of an error. */
   async createKb(
     id: string,
-    options: { displayName?: string; description?: string; existOk?: boolean } = {},
+    options: { displayName?: string; description?: string; model?: string; existOk?: boolean } = {},
   ): Promise<KnowledgeBase> {
-    const { existOk, ...said } = options;
+    const { existOk, model, ...said } = options;
+    const config = model ? { config: { embedding: { model } } } : {};
     try {
-      await this.service(KnowledgeBaseService).createKnowledgeBase({ knowledgeBaseId: id, ...said });
+      await this.service(KnowledgeBaseService).createKnowledgeBase({ knowledgeBaseId: id, ...config, ...said });
     } catch (error) {
       if (!existOk || !(error instanceof AlreadyExists)) {
         throw error;

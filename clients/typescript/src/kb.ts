@@ -13,6 +13,7 @@ import {
   Unauthenticated,
   Unavailable,
 } from "./errors.js";
+import { type DocumentRecord, type Many, type MetadataChanges, updateMetadata, upsert } from "./records.js";
 import { sleep } from "./retry.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
 import { type AddOptions, addKeys, describe, type Item, itemsOf, type OwnChunk, type Source } from "./sources.js";
@@ -28,6 +29,7 @@ import {
   type ExplainAccessResponse,
   type ListFacetsRequestSchema,
   type ListFacetsResponse,
+  type RecordResult,
   SearchService,
   type Suggestion,
   type SuggestRequestSchema,
@@ -109,6 +111,24 @@ export class KnowledgeBase {
       mediaType: "application/vnd.granary.chunks+json",
     });
     return added as Added;
+  }
+
+  /**
+   * Creates or replaces small documents by id, and skips the unchanged ones. `batch` labels them. It returns a result
+   * for each record, once all are durably queued. A bad record throws nothing: its result has a `reason`.
+   */
+  async upsert(records: Many<DocumentRecord>, options: { batch?: string } = {}): Promise<RecordResult[]> {
+    checkKeys(options, ["batch"]);
+    const all: RecordResult[] = [];
+    for await (const part of upsert(this.granary.service(DocumentService), { ...options, parent: this.id }, records)) {
+      all.push(...part);
+    }
+    return all;
+  }
+
+  /** Sets metadata of many documents, and returns their results by id. Other keys are unchanged. */
+  updateMetadata(changes: MetadataChanges): Promise<Record<string, RecordResult>> {
+    return updateMetadata(this.granary.service(DocumentService), this.id, changes);
   }
 
   private async addOne(item: Item, options: AddOptions): Promise<Added> {

@@ -10,7 +10,7 @@ export type Source = string | URL | Blob | Uint8Array<ArrayBuffer>;
 type Scalar = string | number | bigint | boolean;
 
 /** A chunk that you have made yourself. `headings` go from the outermost in, and `page` counts from 1. */
-export type OwnChunk = string | { text: string; headings?: string[]; page?: number };
+export type OwnChunk = string | { text: string; headings?: string[]; page?: number; vector?: number[] };
 
 export interface AddOptions extends AccessOptions {
   /** Waits until the documents are processed, not just durably queued. */

@@ -69,6 +69,18 @@ test("lists, facets, suggestions and own chunks work (L5)", async () => {
   assert.equal((await kb.documents({ orderBy: "name" }).next()).value.displayName, "deploy");
 });
 
+test("records are upserted with their own vectors (N5)", async () => {
+  const kb = await granary.createKb("js-records", { model: "external:m/2" });
+  const metadata = Object.fromEntries(Array.from({ length: 60 }, (_, n) => [`k${n}`, n]));
+  const bad = Array.from({ length: 1001 }, (_, id) => ({ id, text: "x", vector: [Number.NaN, 1], metadata }));
+  const results = await kb.upsert([...bad, { id: "a", text: "Rye.", vector: [1, 0], metadata: { old: true } }]);
+  assert.deepEqual([results[1000].reason, results[1001].reason], ["VECTOR_INVALID", ""]);
+  assert.equal((await kb.updateMetadata({ a: { tons: 8, old: null }, gone: {} })).gone.reason, "DOCUMENT_NOT_FOUND");
+  assert.deepEqual((await kb.document("a")).metadata, { tons: "8" });
+  await kb.addChunks([{ text: "Oats.", vector: [0, 1] }], { id: "b", wait: true });
+  assert.equal((await kb.search("grain", { vector: [0, 1] })).hits[0].text, "Oats.");
+});
+
 test("a folder is added, found and cited", async () => {
   const kb = await granary.createKb("js-folder");
   await writeFile(join(folder, "keys.md"), "# Signing keys\n\n## Rotation\n\nRun the rotate command on any node.\n");

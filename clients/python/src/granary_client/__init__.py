@@ -11,6 +11,7 @@ from ._answer import Answer, Statement
 from ._async.ask import AsyncAnswerStream
 from ._async.client import AsyncGranary
 from ._async.kb import AsyncKnowledgeBase
+from ._records import record
 from ._sources import Added
 from ._sync.ask import AnswerStream
 from ._sync.client import Granary
@@ -31,5 +32,6 @@ __all__ = [
     "Statement",
     "WatchedEvent",
     "errors",
+    "record",
     "v1",
 ]

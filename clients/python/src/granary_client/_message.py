@@ -6,6 +6,8 @@ import base64
 import datetime
 import enum
 import inspect
+import json
+import math
 import re
 import types
 from collections.abc import Callable, Mapping
@@ -161,11 +163,17 @@ def _number(value: Any) -> float:
     return int(value) if isinstance(value, Integral) and abs(int(value)) > MAX_SAFE_INTEGER else float(value)
 
 
+def _write_number(value: Any) -> float | str:
+    """Quotes NaN and infinity, as protobuf JSON does, so that the server can name the field."""
+    number = _number(value)
+    return number if isinstance(number, int) or math.isfinite(number) else json.dumps(number)
+
+
 _FORMS = {
     str: _Form(str, str),
     bool: _Form(bool, bool),
     int: _Form(int, int),  # 64-bit integers arrive as strings
-    float: _Form(_number, _number),
+    float: _Form(_number, _write_number),
     bytes: _Form(base64.b64decode, lambda data: base64.b64encode(data).decode()),
     datetime.datetime: _Form(_read_time, _write_time),
     datetime.timedelta: _Form(lambda text: datetime.timedelta(seconds=float(text[:-1])), _write_duration),

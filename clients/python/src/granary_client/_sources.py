@@ -154,7 +154,7 @@ def describe(
         if isinstance(value, str):
             spec.metadata[key] = value
         else:
-            spec.typed_metadata[key] = _typed(value)
+            spec.typed_metadata[key] = typed_value(value)
     if isinstance(expires, datetime.timedelta):
         spec.ttl = expires
     elif expires:
@@ -163,7 +163,8 @@ def describe(
         spec.document_time = as_datetime(date)
 
 
-def _typed(value: Any) -> MetadataValue:
+def typed_value(value: Any) -> MetadataValue:
+    """Converts a metadata value."""
     if isinstance(value, str):
         return MetadataValue(text=value)
     if isinstance(value, bool):
@@ -171,7 +172,7 @@ def _typed(value: Any) -> MetadataValue:
     if isinstance(value, datetime.date):
         return MetadataValue(time=as_datetime(value))
     if isinstance(value, Sequence) and not isinstance(value, bytes):
-        return MetadataValue(list=MetadataList(values=[_typed(item) for item in value]))
+        return MetadataValue(list=MetadataList(values=[typed_value(item) for item in value]))
     if _needs_decimal(value):
         return MetadataValue(decimal=str(value))
     return MetadataValue(number=float(value))

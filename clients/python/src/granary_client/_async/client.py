@@ -13,10 +13,12 @@ from .._access import end_user
 from .._search import KnowledgeBases, settings, targets
 from ..errors import AlreadyExists
 from ..v1 import (
+    Config,
     CreateKnowledgeBaseRequest,
     CreateScopedTokenRequest,
     CreateTenantRequest,
     DeleteKnowledgeBaseRequest,
+    EmbeddingConfig,
     ListKnowledgeBasesRequest,
     RetrievalConfig,
     SearchRequest,
@@ -62,6 +64,7 @@ class AsyncGranary:
         *,
         top_n: int | None = None,
         filter: str = "",
+        vector: Sequence[float] = (),
         max_per_document: int | None = None,
         recency_weight: float | None = None,
         page_size: int = 0,
@@ -82,6 +85,7 @@ class AsyncGranary:
                 knowledge_bases=targets(kbs),
                 query=query,
                 filter=filter,
+                vector=list(vector),
                 neighbours=neighbours,
                 language=language,
                 retrieval=settings(
@@ -94,10 +98,15 @@ class AsyncGranary:
         )
 
     async def create_kb(
-        self, id: str, *, display_name: str = "", description: str = "", exist_ok: bool = False
+        self, id: str, *, display_name: str = "", description: str = "", model: str = "", exist_ok: bool = False
     ) -> AsyncKnowledgeBase:
-        """Creates a knowledge base. With ``exist_ok``, an existing one is returned instead of an error."""
+        """Creates a knowledge base. With ``exist_ok``, an existing one is returned instead of an error.
+
+        ``model`` is the embedding model, or ``external:NAME/DIMENSIONS`` for your own vectors.
+        """
         request = CreateKnowledgeBaseRequest(knowledge_base_id=id, display_name=display_name, description=description)
+        if model:
+            request.config = Config(embedding=EmbeddingConfig(model=model))
         try:
             await self.api.knowledge_base.create_knowledge_base(request)
         except AlreadyExists:

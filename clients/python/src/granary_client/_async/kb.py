@@ -19,10 +19,11 @@ from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, GranaryError
 from .ask import AsyncAsking
 from .each import each
+from .records import AsyncRecords
 from .services import Services
 
 
-class AsyncKnowledgeBase(AsyncAsking):
+class AsyncKnowledgeBase(AsyncAsking, AsyncRecords):
     """A handle to a knowledge base."""
 
     def __init__(self, api: Services, id: str) -> None:
@@ -197,6 +198,7 @@ class AsyncKnowledgeBase(AsyncAsking):
         *,
         top_n: int | None = None,
         filter: str = "",
+        vector: Sequence[float] = (),
         max_per_document: int | None = None,
         recency_weight: float | None = None,
         page_size: int = 0,
@@ -216,7 +218,7 @@ class AsyncKnowledgeBase(AsyncAsking):
         each side of a hit. ``as_of_revision`` runs a point-in-time search. ``retrieval`` overrides
         settings such as the mode: hybrid, semantic or keyword search. ``as_user`` and ``as_groups``
         return what that user would get, and need the permission to see all documents. An empty ``as_user``
-        is an anonymous visitor.
+        is an anonymous visitor. ``vector`` is the embedding of the query, for an external model.
         ``recency_weight``, from 0 to 1, favours newer documents. With ``page_size``, pass the response's
         ``next_page_token`` as ``page_token`` to get the next page.
         """
@@ -225,6 +227,7 @@ class AsyncKnowledgeBase(AsyncAsking):
                 knowledge_base=self.id,
                 query=query,
                 filter=filter,
+                vector=list(vector),
                 neighbours=neighbours,
                 language=language,
                 min_revision=min_revision,
@@ -252,6 +255,7 @@ class AsyncKnowledgeBase(AsyncAsking):
         *fields: str,
         filter: str = "",
         query: str = "",
+        vector: Sequence[float] = (),
         max_values: int = 0,
         value_prefix: str = "",
         as_user: str | None = None,
@@ -268,6 +272,7 @@ class AsyncKnowledgeBase(AsyncAsking):
                 fields=list(fields),
                 filter=filter,
                 query=query,
+                vector=list(vector),
                 max_values=max_values,
                 value_prefix=value_prefix,
                 as_user=end_user(as_user, as_groups),

@@ -1,0 +1,37 @@
+"""Bulk calls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from .. import v1
+from .._records import calls, metadata_update
+from .services import Services
+
+
+class AsyncRecords:
+    """The methods of a knowledge base that change many documents at once."""
+
+    _api: Services
+    id: str
+
+    async def upsert(self, records: Iterable[v1.Record], *, batch: str = "") -> list[v1.RecordResult]:
+        """Creates or replaces small documents by id, and skips the unchanged ones. Build them with ``record``.
+
+        Returns a result for each record, once all are durably queued. A bad record raises nothing: its result
+        has a ``reason`` and a ``message``. ``batch`` labels the documents.
+        """
+        results = []
+        for part in calls(records):
+            request = v1.BatchUpsertDocumentsRequest(parent=self.id, records=part, batch=batch)
+            results += (await self._api.document.batch_upsert_documents(request)).results
+        return results
+
+    async def update_metadata(self, changes: Mapping[str, Mapping[str, Any]]) -> list[v1.RecordResult]:
+        """Sets metadata by document id, with results as for ``upsert``. ``None`` removes a key, and other keys stay."""
+        results = []
+        for part in calls(metadata_update(*change) for change in changes.items()):
+            request = v1.BatchUpdateDocumentsRequest(parent=self.id, updates=part)
+            results += (await self._api.document.batch_update_documents(request)).results
+        return results

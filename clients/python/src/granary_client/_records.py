@@ -1,0 +1,73 @@
+"""Records for bulk calls."""
+
+from __future__ import annotations
+
+import datetime
+import json
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, TypeVar
+
+from . import v1
+from ._access import access_rule
+from ._sources import Metadata, describe, typed_value
+
+# The sizes at which a call is full. Bytes and values leave room for a large last record.
+_MAX_RECORDS = 1000
+_MAX_BYTES = 4 << 20
+_MAX_VALUES = 70_000
+
+_Item = TypeVar("_Item", v1.Record, v1.MetadataUpdate)
+
+
+def record(
+    id: str | int,
+    text: str,
+    *,
+    name: str = "",
+    metadata: Metadata | None = None,
+    date: datetime.date | None = None,
+    vector: Iterable[float] = (),
+    allow: Sequence[str] | None = None,
+    deny: Sequence[str] = (),
+    access: v1.AccessRule | None = None,
+) -> v1.Record:
+    """Builds a record for ``upsert``. ``vector`` is its embedding, for an external model. See ``add`` for the others."""
+    spec = v1.DocumentSpec()
+    describe(spec, metadata or {}, None, date)
+    return v1.Record(
+        document_id=str(id),
+        display_name=name or str(id),
+        text=text,
+        metadata=spec.metadata,
+        typed_metadata=spec.typed_metadata,
+        document_time=spec.document_time,
+        vector=list(vector),
+        access=access_rule(allow, deny, access),
+    )
+
+
+def metadata_update(id: str, changes: Mapping[str, Any]) -> v1.MetadataUpdate:
+    """Builds an update in which ``None`` removes a key."""
+    return v1.MetadataUpdate(
+        document_id=id,
+        set_metadata={key: typed_value(value) for key, value in changes.items() if value is not None},
+        remove_metadata=[key for key, value in changes.items() if value is None],
+    )
+
+
+def calls(items: Iterable[_Item]) -> Iterator[list[_Item]]:
+    """Splits items into lists that fit one call."""
+    part: list[_Item] = []
+    size = values = 0
+    for item in items:
+        fields = item.to_json()
+        vector = fields.pop("vector", ())  # it counts as one value
+        text = json.dumps(fields)
+        part.append(item)
+        size += len(text) + 22 * len(vector)
+        values += 3 + sum(map(text.count, ",{["))
+        if len(part) >= _MAX_RECORDS or size >= _MAX_BYTES or values >= _MAX_VALUES:
+            yield part
+            part, size, values = [], 0, 0
+    if part:
+        yield part

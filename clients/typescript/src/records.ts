@@ -1,0 +1,91 @@
+import type { Client } from "@connectrpc/connect";
+import { type AccessOptions, accessKeys, accessOf } from "./access.js";
+import { type AddOptions, describe } from "./sources.js";
+import { checkKeys } from "./strict.js";
+import type { DocumentService, RecordResult } from "./v1.js";
+
+type Documents = Client<typeof DocumentService>;
+type Metadata = NonNullable<AddOptions["metadata"]>;
+
+/** A small document, such as a ticket or a product. Its metadata replaces that of an existing one. */
+export interface DocumentRecord extends AccessOptions, Pick<AddOptions, "name" | "mediaType" | "metadata" | "date"> {
+  id: string;
+  text: string;
+  /** The embedding of the text, for an external model. */
+  vector?: Iterable<number>;
+}
+
+/** New metadata values by document id. null removes a key. */
+export type MetadataChanges = Record<string, Record<string, Metadata[string] | null>>;
+
+export type Many<T> = Iterable<T> | AsyncIterable<T>;
+
+/** Sends records, and yields the results of each call. */
+export async function* upsert(
+  documents: Documents,
+  request: { parent: string; batch?: string },
+  all: Many<DocumentRecord>,
+): AsyncGenerator<RecordResult[]> {
+  for await (const records of calls(all, recordOf)) {
+    yield (await documents.batchUpsertDocuments({ ...request, records })).results;
+  }
+}
+
+export async function updateMetadata(
+  documents: Documents,
+  parent: string,
+  changes: MetadataChanges,
+): Promise<Record<string, RecordResult>> {
+  const results: RecordResult[] = [];
+  for await (const updates of calls(Object.entries(changes), updateOf)) {
+    results.push(...(await documents.batchUpdateDocuments({ parent, updates })).results);
+  }
+  const ids = Object.keys(changes);
+  return Object.fromEntries(results.map((result, i) => [ids[i], result]));
+}
+
+function recordOf(record: DocumentRecord) {
+  checkKeys(record, [...accessKeys, "id", "text", "name", "mediaType", "metadata", "date", "vector"], "a record");
+  const { id = "", text, name = id, mediaType = "", vector = [] } = record;
+  return {
+    documentId: String(id),
+    displayName: String(name),
+    text,
+    mediaType,
+    vector: [...vector],
+    ...describe(record),
+    ...accessOf(record),
+  };
+}
+
+function updateOf([documentId, values]: [string, MetadataChanges[string]]) {
+  const metadata = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null)) as Metadata;
+  const removeMetadata = Object.keys(values).filter((key) => values[key] === null);
+  return { documentId, setMetadata: describe({ metadata }).typedMetadata ?? {}, removeMetadata };
+}
+
+/** Converts items, and splits them into lists that fit one call with room for a large last one. */
+async function* calls<T, U>(items: Many<T>, convert: (item: T) => U): AsyncGenerator<U[]> {
+  let part: U[] = [];
+  let size = 0;
+  for await (const item of items) {
+    part.push(convert(item));
+    size += weight(part.at(-1));
+    if (part.length === 1000 || size >= 3 << 20) {
+      yield part;
+      part = [];
+      size = 0;
+    }
+  }
+  if (part.length > 0) {
+    yield part;
+  }
+}
+
+/** Estimates bytes. Strings and objects weigh more, because a request is also limited to 100,000 values. */
+function weight(value: unknown): number {
+  if (value && typeof value === "object") {
+    return Object.values(value).reduce((sum: number, inner) => sum + weight(inner), 40);
+  }
+  return typeof value === "string" ? 40 + value.length : 4;
+}
