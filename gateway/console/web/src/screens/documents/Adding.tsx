@@ -1,24 +1,29 @@
 import { Button, Group, Paper, Progress, Text, Textarea } from "@mantine/core";
-import { type ReactNode, useState } from "react";
+import { lazy, type ReactNode, Suspense, useState } from "react";
 import { useValue } from "../../api/value";
 import { useAddress } from "../../ui/address";
 import { Dialog } from "../../ui/Dialog";
 import { count } from "../../ui/format";
 import type { Rule } from "../../ui/RuleFields";
 import { DropZone } from "./DropZone";
+import type { Picked, Picking } from "./picked";
 import { outcomes, type Queue, queueOf, type Tally, type Target } from "./queue";
 import { nameOf, type Source } from "./upload";
+
+const ImportDialog = lazy(() => import("./import/ImportDialog"));
 
 interface Props {
   target: Target;
   slim: boolean;
   /** A source keeps the rule that it was added with, even if it is sent or retried later. */
   access?: Rule;
+  /** The knowledge base into which a table that is picked alone can be imported as records. */
+  importInto?: string;
   children?: ReactNode;
 }
 
 /** Takes files, folders and URLs, and tells what became of them. */
-export function Adding({ target, slim, access, children }: Props): ReactNode {
+export function Adding({ target, slim, access, importInto, children }: Props): ReactNode {
   const [address, change] = useAddress();
   const queue = queueOf(target);
   const add = (sources: Source[], leftOut = 0): void =>
@@ -26,15 +31,37 @@ export function Adding({ target, slim, access, children }: Props): ReactNode {
       sources.map((source) => ({ ...source, access })),
       leftOut,
     );
+  const [table, setTable] = useState<Picked>();
+  function pick({ files, leftOut }: Picking): void {
+    if (importInto && files.length === 1 && /^[^/]+\.([ct]sv|xlsx|jsonl?|ndjson)$/i.test(files[0]?.path ?? "")) {
+      setTable((open) => open ?? files[0]);
+    } else {
+      add(files, leftOut);
+    }
+  }
   return (
     <>
-      <DropZone slim={slim} onPick={({ files, leftOut }) => add(files, leftOut)}>
+      <DropZone slim={slim} onPick={pick}>
         <Button variant="default" onClick={() => change({ do: "urls" }, { replace: true })}>
           Add URLs
         </Button>
         {children}
       </DropZone>
       <Report queue={queue} />
+      {importInto && table && (
+        <Suspense>
+          <ImportDialog
+            kb={importInto}
+            file={table.file}
+            access={access}
+            onWhole={() => {
+              add([table]);
+              setTable(undefined);
+            }}
+            onClose={() => setTable(undefined)}
+          />
+        </Suspense>
+      )}
       {address.get("do") === "urls" && <Urls onAdd={add} onClose={() => change({ do: "" }, { replace: true })} />}
     </>
   );

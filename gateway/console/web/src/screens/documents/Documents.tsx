@@ -57,7 +57,7 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   return (
     <>
       {mayEdit && (
-        <Adding target={targetOf(kb, base)} slim={!empty} access={access}>
+        <Adding target={targetOf(kb, base)} slim={!empty} access={access} importInto={kb}>
           <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
             Drafts
           </Button>
