@@ -54,6 +54,9 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 	if len(m.Text) == 0 {
 		r.Text = m.labelled(row)
 	}
+	if title == "" && len(m.ID) == 0 { // a hash tells the reader nothing
+		r.DisplayName = fmt.Sprintf("%.80s", strings.Join(strings.Fields(r.GetText()), " "))
+	}
 	switch {
 	case r.GetText() == "":
 		return r, fmt.Errorf("the record has no text in %q", m.Text)

@@ -93,7 +93,7 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 	id := records.DocumentID(cmp.Or(im.batch, strings.TrimSpace(im.name+" "+im.sheet)))
 	im.Batch = strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
 	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: im.kb})
-	if im.roles.Vector == nil && !settings.IsExternalModel(res.GetKnowledgeBase().GetConfig().GetEmbedding().GetModel()) {
+	if im.roles.Vector == nil && !settings.IsExternalModel(res.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetEmbedding().GetModel()) {
 		im.roles.Vector = []string{}
 	}
 	return err

@@ -109,10 +109,12 @@ export function recordOf({ fields }: Row, roles: Roles, kinds: Map<string, Kind>
   const metadata = [...fields]
     .filter(([name]) => isMetadata(roles, name) || (name === roles.id && id !== key))
     .map(([name, value]) => [fields.has(keyOf(name)) ? name : keyOf(name), metadataValue(value, kinds.get(name))]);
+  const text = roles.text.length > 0 ? roles.text.map(get).filter(Boolean).join("\n\n") : labelled();
+  const untitled = roles.id ? key : text.replace(/\s+/g, " ").slice(0, 80);
   return {
     id,
-    name: (get(roles.title).replace(/\s+/g, " ") || key).slice(0, 1024),
-    text: roles.text.length > 0 ? roles.text.map(get).filter(Boolean).join("\n\n") : labelled(),
+    name: (get(roles.title).replace(/\s+/g, " ") || untitled).slice(0, 1024),
+    text,
     date: readers.time(get(roles.date)),
     metadata: Object.fromEntries(metadata),
   };
