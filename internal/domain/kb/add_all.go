@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -74,4 +75,110 @@ func (t *dryRun) rollBack() {
 	if t.k.Access.state != nil {
 		t.k.Access.state.policy, t.k.Access.state.lastChange = t.policy, ruleChange{}
 	}
+}
+
+// maxRecordsBytes bounds the metadata and access rules in the events of one bulk call. A small request can
+// cause large events, because they repeat what the documents already have.
+const maxRecordsBytes = 8 << 20
+
+// Records decides the changes of one bulk call. Each is accepted or rejected by itself. Each must concern
+// another document, so that it can be decided without applying the earlier ones.
+type Records struct {
+	Events []Event // of the accepted changes
+
+	kb        *KB
+	seen      map[string]struct{}
+	growth    growth
+	bytes     int
+	shortfall error
+}
+
+// growth is what decided events will add to a knowledge base once they are applied.
+type growth struct {
+	documents int
+	bytes     int64
+}
+
+// NewRecords prepares the decision of n changes. The state must not change while the result is in use.
+func NewRecords(k *KB, n int) *Records {
+	return &Records{kb: k, seen: make(map[string]struct{}, n)}
+}
+
+// Upsert is [KB.Add] for a request with an id and no origin. Its metadata replaces the document's even if it is empty.
+func (rs *Records) Upsert(r AddRequest) (Addition, error) {
+	if err := rs.claim(r.ID); err != nil {
+		return Addition{}, err
+	}
+	r.replaceMetadata, r.decided = true, rs.growth
+	a, err := rs.kb.Add(r)
+	if short, ok := errors.AsType[*AllotmentShortfall](err); ok { // go on, to learn what all records need
+		rs.shortfall, r.Granted = short, nil
+		a, err = rs.kb.Add(r)
+	}
+	if err == nil {
+		err = rs.accept(a.Events)
+	}
+	if err != nil || a.Exists {
+		return a, err
+	}
+	bytes := r.Source.Stored()
+	if old := rs.kb.Document(r.ID); old == nil {
+		rs.growth.documents++
+	} else if !rs.kb.Versions.keepsSource(old) {
+		bytes -= old.Source.Stored()
+	}
+	rs.growth.bytes += max(0, bytes) // freed bytes count only after the commit
+	return a, nil
+}
+
+// EditMetadata is [KB.EditMetadata]. It reports whether anything changes.
+func (rs *Records) EditMetadata(id string, edit MetadataEdit) (changed bool, err error) {
+	if err := rs.claim(id); err != nil {
+		return false, err
+	}
+	events, err := rs.kb.EditMetadata(id, edit)
+	if err != nil {
+		return false, err
+	}
+	return len(events) > 0, rs.accept(events)
+}
+
+// Shortfall returns a *[AllotmentShortfall] if the events need more storage than was granted.
+func (rs *Records) Shortfall() error { return rs.shortfall }
+
+func (rs *Records) claim(id string) error {
+	if _, twice := rs.seen[id]; twice {
+		return InvalidField("document_id", "occurs more than once in this call")
+	}
+	rs.seen[id] = struct{}{}
+	return nil
+}
+
+func (rs *Records) accept(events []Event) error {
+	if len(events) > 0 && rs.bytes > maxRecordsBytes {
+		return Errorf(CodeResourceExhausted, ReasonTooMany, "one call can change %d MiB of metadata and access rules; send this record in another call", maxRecordsBytes>>20)
+	}
+	if err := rs.kb.CheckMembers(events); err != nil {
+		return err
+	}
+	for _, e := range events {
+		switch e := e.(type) {
+		case *DocumentAdded:
+			rs.bytes += MetadataBytes(e.Metadata) + e.Access.Size()
+		case *DocumentUpdated:
+			rs.bytes += MetadataBytes(e.Metadata)
+		case *DocumentAccessChanged:
+			rs.bytes += e.Access.Size()
+		}
+	}
+	rs.Events = append(rs.Events, events...)
+	return nil
+}
+
+// MetadataBytes returns the total length of the keys and values.
+func MetadataBytes(metadata map[string]string) (n int) {
+	for key, text := range metadata {
+		n += len(key) + len(text)
+	}
+	return n
 }
