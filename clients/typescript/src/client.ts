@@ -33,6 +33,8 @@ export interface ScopedTokenOptions {
   callsPerMinute?: number;
   /** Allows answers in research mode. */
   research?: boolean;
+  /** Lets the holder replace the assistant's instructions. */
+  allowInstructions?: boolean;
   /** The lifetime in milliseconds, up to 24 hours. Default: 10 minutes. */
   ttlMs?: number;
 }
@@ -115,10 +117,28 @@ export class Granary {
    * knowledge bases, ask, give feedback and open the documents that it finds.
    */
   async scopedToken(kbs: string | string[], options: ScopedTokenOptions = {}): Promise<string> {
-    checkKeys(options, ["user", "groups", "filter", "origins", "callsPerMinute", "research", "ttlMs"]);
+    checkKeys(options, [
+      "user",
+      "groups",
+      "filter",
+      "origins",
+      "callsPerMinute",
+      "research",
+      "allowInstructions",
+      "ttlMs",
+    ]);
     const { user = "", groups = [], filter = "", origins = [], callsPerMinute = 0, research = false, ttlMs } = options;
     const created = await this.service(AccessService).createScopedToken({
-      scope: { knowledgeBases: [kbs].flat(), user, groups, filter, allowedOrigins: origins, callsPerMinute, research },
+      scope: {
+        knowledgeBases: [kbs].flat(),
+        user,
+        groups,
+        filter,
+        allowedOrigins: origins,
+        callsPerMinute,
+        research,
+        allowInstructions: options.allowInstructions ?? false,
+      },
       ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
     });
     return created.token;

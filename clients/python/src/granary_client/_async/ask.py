@@ -72,6 +72,7 @@ class AsyncAsking:
         vector: Sequence[float] = (),
         top_n: int | None = None,
         style: str = "",
+        instructions: str = "",
         research: bool | None = None,
         max_tokens: int = 0,
         min_revision: int = 0,
@@ -82,6 +83,7 @@ class AsyncAsking:
         """Answers a question from the knowledge base, with citations, and waits for the whole answer.
 
         ``history`` makes the question a follow-up, and ``style`` sets the answer's length or tone.
+        ``instructions`` replace those of the knowledge base's assistant.
         ``also`` adds other knowledge bases, as ids or as a mapping from ids to weights.
         ``research`` lets the LLM search and read in several steps; by default the knowledge base's setting decides.
         The other arguments are those of ``search``.
@@ -94,6 +96,7 @@ class AsyncAsking:
             vector=list(vector),
             top_n=top_n,
             style=style,
+            instructions=instructions,
             research=research,
             max_tokens=max_tokens,
             min_revision=min_revision,
@@ -116,6 +119,7 @@ class AsyncAsking:
         vector: Sequence[float] = (),
         top_n: int | None = None,
         style: str = "",
+        instructions: str = "",
         research: bool | None = None,
         max_tokens: int = 0,
         min_revision: int = 0,
@@ -132,6 +136,7 @@ class AsyncAsking:
             filter=filter,
             vector=list(vector),
             style=style,
+            instructions=instructions,
             research=research,
             max_tokens=max_tokens,
             min_revision=min_revision,

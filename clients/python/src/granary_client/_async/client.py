@@ -138,6 +138,7 @@ class AsyncGranary:
         origins: Sequence[str] = (),
         calls_per_minute: int = 0,
         research: bool = False,
+        allow_instructions: bool = False,
         ttl: datetime.timedelta | None = None,
     ) -> str:
         """Creates a short-lived token for one end user, which is safe to send to a browser.
@@ -155,6 +156,7 @@ class AsyncGranary:
             allowed_origins=list(origins),
             calls_per_minute=calls_per_minute,
             research=research,
+            allow_instructions=allow_instructions,
         )
         created = await self.api.access.create_scoped_token(CreateScopedTokenRequest(scope=scope, ttl=ttl))
         return created.token

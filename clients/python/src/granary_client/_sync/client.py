@@ -138,6 +138,7 @@ class Granary:
         origins: Sequence[str] = (),
         calls_per_minute: int = 0,
         research: bool = False,
+        allow_instructions: bool = False,
         ttl: datetime.timedelta | None = None,
     ) -> str:
         """Creates a short-lived token for one end user, which is safe to send to a browser.
@@ -155,6 +156,7 @@ class Granary:
             allowed_origins=list(origins),
             calls_per_minute=calls_per_minute,
             research=research,
+            allow_instructions=allow_instructions,
         )
         created = self.api.access.create_scoped_token(CreateScopedTokenRequest(scope=scope, ttl=ttl))
         return created.token
