@@ -97,8 +97,11 @@ func (r *Research) add(result *tools.Result, maxBytes int) (hits []int) {
 	return hits
 }
 
-// Keep reduces the evidence to some hits, in the given order.
+// Keep reduces the evidence to some hits, in the given order. A whole document stays if the LLM has not looked further.
 func (r *Research) Keep(hits []int) {
+	if r.Required > 0 && r.Steps == 1 {
+		return
+	}
 	kept := make([]*v1.Hit, len(hits))
 	for i, at := range hits {
 		kept[i] = r.Hits[at]

@@ -52,6 +52,9 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 			t.Errorf("%s: %d calls: %s", question, len(got.requests), got.all)
 		}
 	}
+	if got := w.ask(w.Clients, &v1.AskRequest{Question: "Which desks does staff-guide.md name?", Research: new(true)}); !strings.Contains(got.prompts, "D19 handles") {
+		t.Errorf("research without tool calls read less than the default mode: %v", got.end)
+	}
 	byKey := &v1.AskRequest{Question: "What was decided in the last team meeting?", Retrieval: &v1.RetrievalConfig{DateKey: new("held")}}
 	if got := w.ask(user, byKey); got.hits[0].GetDisplayName() != "minutes-2024-02-10.md" {
 		t.Errorf("with a date key: %s", got.all)

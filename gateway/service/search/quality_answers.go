@@ -41,8 +41,12 @@ func (s qualities) TestAnswers(ctx context.Context, req *v1.TestAnswersRequest, 
 	run.Label, run.QuestionCount, run.Answers = req.GetLabel(), int32(score.Questions), answerScoreProto(score.Answers)
 	run.HitRate, run.FirstHitRate, run.MeanRank, run.MeanReciprocalRank = score.HitRate, score.FirstHitRate, score.MeanRank, score.MeanReciprocalRank
 	if len(req.GetQuestions()) == 0 {
-		if run, err = s.recordRun(ctx, &v1.CreateTestRunRequest{KnowledgeBase: req.GetKnowledgeBase(), Retrieval: req.GetRetrieval(), Label: req.GetLabel()}, run); err != nil {
+		recorded, err := s.recordRun(ctx, &v1.CreateTestRunRequest{KnowledgeBase: req.GetKnowledgeBase(), Retrieval: req.GetRetrieval(), Label: req.GetLabel()}, run)
+		if err != nil && !kb.Is(err, kb.ReasonUpgradeUnfinished) {
 			return err
+		}
+		if recorded.GetAnswers() != nil { // during an upgrade they cannot be stored, but the caller has paid for them
+			run = recorded
 		}
 	}
 	return send(&v1.TestAnswersResponse{Item: &v1.TestAnswersResponse_Run{Run: run}})

@@ -64,6 +64,9 @@ func (r *reader) add(piece string) error {
 		return r.split(piece)
 	}
 	if r.head += piece; r.raw {
+		if r.mark != "" && strings.HasPrefix(r.head, r.mark) { // a small model repeats the prompt until its tokens run out
+			return errStop
+		}
 		return nil
 	}
 	text := strings.TrimLeft(r.head, decoration)

@@ -37,6 +37,7 @@ const (
 	LimitTime   Limit = "its time limit"
 	LimitPrompt Limit = "the size limit of the prompt"
 	LimitModel  Limit = "an error of the language model"
+	LimitFormat Limit = "an unusable reply of the language model"
 )
 
 // Findings is the result of research.
@@ -209,6 +210,9 @@ func (r *research) askForQueries(ctx context.Context) error {
 			return slices.ContainsFunc(searched, func(s string) bool { return queryKey(s) == queryKey(query) })
 		})
 		if len(queries) == 0 {
+			if parseQueries(text) == nil && !strings.Contains(strings.Join(strings.Fields(text), ""), "[]") {
+				r.Limit = cmp.Or(r.Limit, LimitFormat)
+			}
 			return nil
 		}
 		for _, query := range queries {
@@ -237,7 +241,7 @@ func (r *research) ask(ctx context.Context, req request) (text string, got outco
 	rules := breaker.Rules{Kind: pipeline.ReasonOf, Slow: r.config.IdleTimeout, IsRetryable: service.IsTransient,
 		IsFailure: func(err error) bool { return ctx.Err() == nil && !rejectsTools(err) && isOutage(err) }}
 	r.Cause = r.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
-		out = &reader{raw: true, maxBytes: maxTokens * bytesPerToken}
+		out = &reader{raw: true, mark: r.mark, maxBytes: maxTokens * bytesPerToken}
 		got, err = r.negotiateAndSend(ctx, req, maxTokens, out, used)
 		return err
 	})

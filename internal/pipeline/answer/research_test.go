@@ -86,3 +86,15 @@ func TestResearchEndsAtItsTimeLimit_L6(t *testing.T) {
 		t.Errorf("%+v, %v", found, err)
 	}
 }
+
+func TestAModelThatRepeatsThePromptEndsTheResearch_L6(t *testing.T) {
+	s := answertest.Start(t, "")
+	s.SetHandler(func(w http.ResponseWriter, r *http.Request, q answertest.Request) {
+		answertest.Begin(w)
+		answertest.Piece(w, q.Messages[1].Content[:40])
+		<-r.Context().Done()
+	})
+	if found, err := writer(t, s).Research(t.Context(), Question{Passages: make([]Passage, 1)}, &recordingBox{}); err != nil || found.Limit != LimitFormat {
+		t.Errorf("%+v, %v", found, err)
+	}
+}
