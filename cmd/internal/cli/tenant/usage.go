@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/domain/settings"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -80,7 +81,9 @@ func printQuotas(o *output.Printer, quotas []*granaryv1.Quota) {
 			number = o.Size
 		}
 		left := output.Cell{Text: number(q.GetRemaining())}
-		if q.GetRemaining() <= 0 {
+		if q.GetWindowStart() != nil && q.GetBase() >= settings.Unlimited {
+			left.Text = number(q.GetBase())
+		} else if q.GetRemaining() <= 0 {
 			left.Style = output.Red
 		}
 		burst := "-"
