@@ -93,8 +93,8 @@ type Context struct {
 
 var (
 	spacedDigits = regexp.MustCompile(`\d \d`)
-	// numbering matches the numbers of list items and of passages.
-	numbering = regexp.MustCompile(`(?im)^[\s#>]*\d{1,2}[.)](?:\s|$)|\bpassages? \d+`)
+	// numbering matches the numbers of list items and passages, and the indexes and exponents of variables.
+	numbering = regexp.MustCompile(`(?im)^[\s#>]*\d{1,2}[.)](?:\s|$)|\bpassages? \d+|\pL(?:[_^]\{?\d\}?)+\b`)
 	code      = regexp.MustCompile("(?s)```.*?```|`[^`]*`")
 	quotation = regexp.MustCompile(`\B"([^"\n]+)"|„([^“”\n]+)[“”]|“([^”\n]+)”|«([^»\n]+)»|「([^」\n]+)」`)
 	omission  = regexp.MustCompile(`\.\.\.|\[[^\]]*\]`)

@@ -27,6 +27,7 @@ func TestFiguresAreCheckedAgainstTheirSource_L6(t *testing.T) {
 		{"Open from 8:00 to 18:00.", "Open until 18:30.", "18:30"},
 		{"Due on 14.03.2025.", "Due March 14th, 2025, so in March 2025. Today is 2031-05-06.", ""},
 		{"Fällig am 14. März 2025.", "Due on 2025-03-14, not 14 April 2025.", "14 April 2025"},
+		{"t is 5 times the root of x₁².", `$$ t = 5\sqrt{x_1^{2}} + 7 x $$`, "7"},
 		{"Use version 1.2.3.", "Use 1.2.3, not 1.2.4.", "1.2.4"},
 		{"Account 1234567890123456789.", "It is 1234567890123456788.", "1234567890123456788"},
 		{"She said: we will never,\never sell the van.", "She said “We will … sell the van.” Run `a \"b\"`.", ""},
