@@ -101,7 +101,7 @@ func TestTheDocumentedValuesScheduleBackups_H1(t *testing.T) {
 }
 
 func TestRecoveryReadsOneArchiveAndWritesAnother_H1(t *testing.T) {
-	cluster := find[cnpg.Cluster](t, render(t, installations["restored from a backup, with backups of its own"]), "Cluster", database)
+	cluster := find[cnpg.Cluster](t, render(t, installations["restored from a backup with backups of its own"]), "Cluster", database)
 	recovery := cluster.Spec.Bootstrap.Recovery
 	if recovery == nil || cluster.Spec.Bootstrap.InitDB != nil {
 		t.Fatalf("bootstrap is %+v", cluster.Spec.Bootstrap)

@@ -38,7 +38,7 @@ redis: {enabled: false}
 autoscaler: {enabled: true, hosts: 2-9}
 networkPolicies: {clients: [{podSelector: {matchLabels: {app: web}}}]}
 `,
-	"restored from a backup, with backups of its own": `
+	"restored from a backup with backups of its own": `
 postgres:
   barmanCloud:
     configuration: {destinationPath: "s3://backups/granary", s3Credentials: {inheritFromIAMRole: true}}
