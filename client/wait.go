@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
+
+	"connectrpc.com/connect/v2"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -34,6 +37,25 @@ func (k *KB) Wait(ctx context.Context, documents ...*granaryv1.Document) error {
 		return err
 	}
 	return errors.Join(w.failed...)
+}
+
+// WaitFinal blocks until a local model has replaced the interim vectors of all processed documents. Call it after
+// [KB.Wait] and before evaluating search. It fails with the reason MODEL_MISSING if the server lacks the model.
+func (k *KB) WaitFinal(ctx context.Context) error {
+	for pause := 250 * time.Millisecond; ; pause = min(pause*3/2, 15*time.Second) {
+		res, err := Call(ctx, k.client.kbs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: k.ID})
+		generations := res.GetKnowledgeBase().GetGenerations()
+		at := slices.IndexFunc(generations, func(g *granaryv1.Generation) bool { return g.GetInterimCount() > 0 })
+		if err != nil || at < 0 {
+			return err
+		}
+		if g := generations[at]; g.GetWaitReason() == "MODEL_MISSING" {
+			return &Error{Code: connect.CodeFailedPrecondition, Reason: g.GetWaitReason(), Message: "The server lacks the model " + g.GetModel() + "; pull it and restart the server."}
+		}
+		if err := sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
 }
 
 // waitFor blocks until the processing of the documents has ended, and records the outcomes in w.

@@ -8157,6 +8157,16 @@ components:
       properties:
         run:
           $ref: "#/components/schemas/TestRun"
+        interimCount:
+          description: Number of documents that had interim vectors when the run began; see SearchResponse.interimCount.
+          type: integer
+          format: int32
+        interimTimeLeft:
+          description: Estimated time from then until the ranking is final, as in Generation.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
     CreateWebhookRequest:
       type: object
       required:
@@ -10104,6 +10114,14 @@ components:
             semantic search finds them with the built-in model. They are not part of builtCount.
           type: string
           format: int64
+        interimTimeLeft:
+          description: |-
+            Estimated time until interimCount is 0. Unset until the model's speed has been measured, while
+            waitReason is set, and for callers who may not see all documents.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
     GenerationBuild:
       description: "A reindex in progress: a generation (index version) that is incomplete or not yet serving."
       type: object
@@ -14163,6 +14181,12 @@ components:
           description: The factor from the weight of the hit's knowledge base. Unset if it is 1.
           type: number
           format: double
+        document:
+          description: |-
+            The document boost, from 0 to 1. It is above 0 if the query names the hit's document by its name,
+            title, date, metadata or opening text, and higher for long documents.
+          type: number
+          format: double
     SearchCount:
       description: The searches served in one hour or one day.
       type: object
@@ -14383,6 +14407,12 @@ components:
             final: they are searched with the built-in model. Not set in keyword mode.
           type: integer
           format: int32
+        interimTimeLeft:
+          description: Estimated time until interimCount is 0, as in Generation.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
     SearchTarget:
       description: One of several knowledge bases that are searched together.
       type: object

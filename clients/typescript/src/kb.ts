@@ -6,6 +6,7 @@ import type { Granary } from "./client.js";
 import {
   AddFailed,
   errorOf,
+  FailedPrecondition,
   GranaryError,
   NotFound,
   PermissionDenied,
@@ -27,6 +28,7 @@ import {
   DocumentService,
   DocumentState,
   type ExplainAccessResponse,
+  KnowledgeBaseService,
   type ListFacetsRequestSchema,
   type ListFacetsResponse,
   type RecordResult,
@@ -193,6 +195,26 @@ export class KnowledgeBase {
       if (waiting.size === 0) {
         return;
       }
+    }
+  }
+
+  /**
+   * Waits until a local model has replaced the interim vectors of all processed documents. Call it after `add` with
+   * `wait`, and before evaluating search. Throws FailedPrecondition if the server lacks the model.
+   */
+  async waitFinal(options: { signal?: AbortSignal } = {}): Promise<void> {
+    const service = this.granary.service(KnowledgeBaseService);
+    for (let pause = 250; ; pause = Math.min(pause * 1.5, 15_000)) {
+      const { knowledgeBase } = await service.getKnowledgeBase({ name: this.id }, options);
+      const serving = knowledgeBase?.generations.find((generation) => generation.interimCount > 0);
+      if (!serving) {
+        return;
+      }
+      if (serving.waitReason === "MODEL_MISSING") {
+        const message = `The server lacks the model ${serving.model}; pull it and restart the server.`;
+        throw new FailedPrecondition(message, { reason: serving.waitReason });
+      }
+      await sleep(pause, options.signal);
     }
   }
 

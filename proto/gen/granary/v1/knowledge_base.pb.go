@@ -227,9 +227,12 @@ type Generation struct {
 	Vectors string `protobuf:"bytes,14,opt,name=vectors,proto3" json:"vectors,omitempty"`
 	// Number of documents that wait for a local model, which embeds in the background. Until then,
 	// semantic search finds them with the built-in model. They are not part of built_count.
-	InterimCount  int64 `protobuf:"varint,15,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	InterimCount int64 `protobuf:"varint,15,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
+	// Estimated time until interim_count is 0. Unset until the model's speed has been measured, while
+	// wait_reason is set, and for callers who may not see all documents.
+	InterimTimeLeft *durationpb.Duration `protobuf:"bytes,300,opt,name=interim_time_left,json=interimTimeLeft,proto3" json:"interim_time_left,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Generation) Reset() {
@@ -365,6 +368,13 @@ func (x *Generation) GetInterimCount() int64 {
 		return x.InterimCount
 	}
 	return 0
+}
+
+func (x *Generation) GetInterimTimeLeft() *durationpb.Duration {
+	if x != nil {
+		return x.InterimTimeLeft
+	}
+	return nil
 }
 
 // A document that could not be rechunked.
@@ -1891,7 +1901,7 @@ var File_granary_v1_knowledge_base_proto protoreflect.FileDescriptor
 const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\n" +
 	"\x1fgranary/v1/knowledge_base.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xdf\x04\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x18granary/v1/history.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xa7\x05\n" +
 	"\n" +
 	"Generation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x121\n" +
@@ -1915,7 +1925,8 @@ const file_granary_v1_knowledge_base_proto_rawDesc = "" +
 	"\vwait_reason\x18\r \x01(\tR\n" +
 	"waitReason\x12\x18\n" +
 	"\avectors\x18\x0e \x01(\tR\avectors\x12#\n" +
-	"\rinterim_count\x18\x0f \x01(\x03R\finterimCount\"Z\n" +
+	"\rinterim_count\x18\x0f \x01(\x03R\finterimCount\x12F\n" +
+	"\x11interim_time_left\x18\xac\x02 \x01(\v2\x19.google.protobuf.DurationR\x0finterimTimeLeft\"Z\n" +
 	"\n" +
 	"KeptChunks\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12\x16\n" +
@@ -2145,70 +2156,71 @@ var file_granary_v1_knowledge_base_proto_depIdxs = []int32{
 	30, // 3: granary.v1.Generation.serve_time:type_name -> google.protobuf.Timestamp
 	30, // 4: granary.v1.Generation.expire_time:type_name -> google.protobuf.Timestamp
 	4,  // 5: granary.v1.Generation.kept:type_name -> granary.v1.KeptChunks
-	31, // 6: granary.v1.Retention.max_age:type_name -> google.protobuf.Duration
-	1,  // 7: granary.v1.Retention.from:type_name -> granary.v1.RetentionBasis
-	32, // 8: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
-	33, // 9: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
-	26, // 10: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
-	30, // 11: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	30, // 12: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
-	5,  // 13: granary.v1.KnowledgeBase.retention:type_name -> granary.v1.Retention
-	3,  // 14: granary.v1.KnowledgeBase.generations:type_name -> granary.v1.Generation
-	27, // 15: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
-	31, // 16: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
-	30, // 17: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
-	30, // 18: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
-	30, // 19: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
-	31, // 20: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
-	34, // 21: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
-	32, // 22: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
-	5,  // 23: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
-	28, // 24: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
-	31, // 25: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
-	31, // 26: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
-	6,  // 27: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 28: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	35, // 29: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
-	6,  // 30: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
-	6,  // 31: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	36, // 32: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
-	6,  // 33: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 34: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	2,  // 35: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
-	6,  // 36: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 37: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	6,  // 38: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	7,  // 39: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
-	9,  // 40: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
-	13, // 41: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
-	37, // 42: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
-	11, // 43: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
-	15, // 44: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
-	17, // 45: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
-	18, // 46: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
-	20, // 47: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
-	22, // 48: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
-	24, // 49: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
-	38, // 50: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
-	39, // 51: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
-	8,  // 52: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
-	10, // 53: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
-	14, // 54: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
-	40, // 55: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
-	12, // 56: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
-	16, // 57: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
-	41, // 58: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
-	19, // 59: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
-	21, // 60: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
-	23, // 61: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
-	25, // 62: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
-	42, // 63: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
-	43, // 64: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
-	52, // [52:65] is the sub-list for method output_type
-	39, // [39:52] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	31, // 6: granary.v1.Generation.interim_time_left:type_name -> google.protobuf.Duration
+	31, // 7: granary.v1.Retention.max_age:type_name -> google.protobuf.Duration
+	1,  // 8: granary.v1.Retention.from:type_name -> granary.v1.RetentionBasis
+	32, // 9: granary.v1.KnowledgeBase.config:type_name -> granary.v1.Config
+	33, // 10: granary.v1.KnowledgeBase.effective_config:type_name -> granary.v1.EffectiveConfig
+	26, // 11: granary.v1.KnowledgeBase.document_counts:type_name -> granary.v1.KnowledgeBase.DocumentCountsEntry
+	30, // 12: granary.v1.KnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	30, // 13: granary.v1.KnowledgeBase.update_time:type_name -> google.protobuf.Timestamp
+	5,  // 14: granary.v1.KnowledgeBase.retention:type_name -> granary.v1.Retention
+	3,  // 15: granary.v1.KnowledgeBase.generations:type_name -> granary.v1.Generation
+	27, // 16: granary.v1.KnowledgeBase.labels:type_name -> granary.v1.KnowledgeBase.LabelsEntry
+	31, // 17: granary.v1.KnowledgeBase.expire_after_idle:type_name -> google.protobuf.Duration
+	30, // 18: granary.v1.KnowledgeBase.expire_time:type_name -> google.protobuf.Timestamp
+	30, // 19: granary.v1.KnowledgeBase.last_use_time:type_name -> google.protobuf.Timestamp
+	30, // 20: granary.v1.KnowledgeBase.change_time:type_name -> google.protobuf.Timestamp
+	31, // 21: granary.v1.KnowledgeBase.keep_versions:type_name -> google.protobuf.Duration
+	34, // 22: granary.v1.KnowledgeBase.history:type_name -> granary.v1.History
+	32, // 23: granary.v1.CreateKnowledgeBaseRequest.config:type_name -> granary.v1.Config
+	5,  // 24: granary.v1.CreateKnowledgeBaseRequest.retention:type_name -> granary.v1.Retention
+	28, // 25: granary.v1.CreateKnowledgeBaseRequest.labels:type_name -> granary.v1.CreateKnowledgeBaseRequest.LabelsEntry
+	31, // 26: granary.v1.CreateKnowledgeBaseRequest.expire_after_idle:type_name -> google.protobuf.Duration
+	31, // 27: granary.v1.CreateKnowledgeBaseRequest.keep_versions:type_name -> google.protobuf.Duration
+	6,  // 28: granary.v1.CreateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 29: granary.v1.GetKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	35, // 30: granary.v1.ListKnowledgeBasesRequest.order:type_name -> granary.v1.ListOrder
+	6,  // 31: granary.v1.ListKnowledgeBasesResponse.knowledge_bases:type_name -> granary.v1.KnowledgeBase
+	6,  // 32: granary.v1.UpdateKnowledgeBaseRequest.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	36, // 33: granary.v1.UpdateKnowledgeBaseRequest.update_mask:type_name -> google.protobuf.FieldMask
+	6,  // 34: granary.v1.UpdateKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 35: granary.v1.RebuildKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	2,  // 36: granary.v1.ControlRebuildRequest.action:type_name -> granary.v1.RebuildAction
+	6,  // 37: granary.v1.ControlRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 38: granary.v1.PromoteRebuildResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	6,  // 39: granary.v1.RollBackKnowledgeBaseResponse.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	7,  // 40: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:input_type -> granary.v1.CreateKnowledgeBaseRequest
+	9,  // 41: granary.v1.KnowledgeBaseService.GetKnowledgeBase:input_type -> granary.v1.GetKnowledgeBaseRequest
+	13, // 42: granary.v1.KnowledgeBaseService.GetAssistant:input_type -> granary.v1.GetAssistantRequest
+	37, // 43: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:input_type -> granary.v1.CheckKnowledgeBaseRequest
+	11, // 44: granary.v1.KnowledgeBaseService.ListKnowledgeBases:input_type -> granary.v1.ListKnowledgeBasesRequest
+	15, // 45: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:input_type -> granary.v1.UpdateKnowledgeBaseRequest
+	17, // 46: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:input_type -> granary.v1.DeleteKnowledgeBaseRequest
+	18, // 47: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:input_type -> granary.v1.RebuildKnowledgeBaseRequest
+	20, // 48: granary.v1.KnowledgeBaseService.ControlRebuild:input_type -> granary.v1.ControlRebuildRequest
+	22, // 49: granary.v1.KnowledgeBaseService.PromoteRebuild:input_type -> granary.v1.PromoteRebuildRequest
+	24, // 50: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:input_type -> granary.v1.RollBackKnowledgeBaseRequest
+	38, // 51: granary.v1.KnowledgeBaseService.ListRevisions:input_type -> granary.v1.ListRevisionsRequest
+	39, // 52: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:input_type -> granary.v1.RestoreKnowledgeBaseRequest
+	8,  // 53: granary.v1.KnowledgeBaseService.CreateKnowledgeBase:output_type -> granary.v1.CreateKnowledgeBaseResponse
+	10, // 54: granary.v1.KnowledgeBaseService.GetKnowledgeBase:output_type -> granary.v1.GetKnowledgeBaseResponse
+	14, // 55: granary.v1.KnowledgeBaseService.GetAssistant:output_type -> granary.v1.GetAssistantResponse
+	40, // 56: granary.v1.KnowledgeBaseService.CheckKnowledgeBase:output_type -> granary.v1.CheckKnowledgeBaseResponse
+	12, // 57: granary.v1.KnowledgeBaseService.ListKnowledgeBases:output_type -> granary.v1.ListKnowledgeBasesResponse
+	16, // 58: granary.v1.KnowledgeBaseService.UpdateKnowledgeBase:output_type -> granary.v1.UpdateKnowledgeBaseResponse
+	41, // 59: granary.v1.KnowledgeBaseService.DeleteKnowledgeBase:output_type -> google.protobuf.Empty
+	19, // 60: granary.v1.KnowledgeBaseService.RebuildKnowledgeBase:output_type -> granary.v1.RebuildKnowledgeBaseResponse
+	21, // 61: granary.v1.KnowledgeBaseService.ControlRebuild:output_type -> granary.v1.ControlRebuildResponse
+	23, // 62: granary.v1.KnowledgeBaseService.PromoteRebuild:output_type -> granary.v1.PromoteRebuildResponse
+	25, // 63: granary.v1.KnowledgeBaseService.RollBackKnowledgeBase:output_type -> granary.v1.RollBackKnowledgeBaseResponse
+	42, // 64: granary.v1.KnowledgeBaseService.ListRevisions:output_type -> granary.v1.ListRevisionsResponse
+	43, // 65: granary.v1.KnowledgeBaseService.RestoreKnowledgeBase:output_type -> granary.v1.RestoreKnowledgeBaseResponse
+	53, // [53:66] is the sub-list for method output_type
+	40, // [40:53] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_knowledge_base_proto_init() }

@@ -1664,10 +1664,14 @@ func (x *CreateTestRunRequest) GetLabel() string {
 }
 
 type CreateTestRunResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Run           *TestRun               `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Run   *TestRun               `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
+	// Number of documents that had interim vectors when the run began; see SearchResponse.interim_count.
+	InterimCount int32 `protobuf:"varint,300,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
+	// Estimated time from then until the ranking is final, as in Generation.
+	InterimTimeLeft *durationpb.Duration `protobuf:"bytes,301,opt,name=interim_time_left,json=interimTimeLeft,proto3" json:"interim_time_left,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CreateTestRunResponse) Reset() {
@@ -1703,6 +1707,20 @@ func (*CreateTestRunResponse) Descriptor() ([]byte, []int) {
 func (x *CreateTestRunResponse) GetRun() *TestRun {
 	if x != nil {
 		return x.Run
+	}
+	return nil
+}
+
+func (x *CreateTestRunResponse) GetInterimCount() int32 {
+	if x != nil {
+		return x.InterimCount
+	}
+	return 0
+}
+
+func (x *CreateTestRunResponse) GetInterimTimeLeft() *durationpb.Duration {
+	if x != nil {
+		return x.InterimTimeLeft
 	}
 	return nil
 }
@@ -2272,9 +2290,11 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\tretrieval\x18\x02 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12\x1d\n" +
-	"\x05label\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18dR\x05label\">\n" +
+	"\x05label\x18\x04 \x01(\tB\a\xbaH\x04r\x02\x18dR\x05label\"\xac\x01\n" +
 	"\x15CreateTestRunResponse\x12%\n" +
-	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run\"z\n" +
+	"\x03run\x18\x01 \x01(\v2\x13.granary.v1.TestRunR\x03run\x12$\n" +
+	"\rinterim_count\x18\xac\x02 \x01(\x05R\finterimCount\x12F\n" +
+	"\x11interim_time_left\x18\xad\x02 \x01(\v2\x19.google.protobuf.DurationR\x0finterimTimeLeft\"z\n" +
 	"\x13ListTestRunsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"?\n" +
 	"\x14ListTestRunsResponse\x12'\n" +
@@ -2394,41 +2414,42 @@ var file_granary_v1_quality_proto_depIdxs = []int32{
 	31, // 20: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
 	37, // 21: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
 	23, // 22: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
-	23, // 23: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
-	23, // 24: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
-	37, // 25: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	13, // 26: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
-	24, // 27: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
-	23, // 28: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
-	0,  // 29: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
-	6,  // 30: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
-	9,  // 31: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
-	11, // 32: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
-	15, // 33: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
-	17, // 34: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
-	19, // 35: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
-	21, // 36: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
-	25, // 37: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
-	32, // 38: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
-	27, // 39: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
-	29, // 40: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
-	1,  // 41: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
-	7,  // 42: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
-	10, // 43: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
-	12, // 44: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
-	16, // 45: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
-	18, // 46: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
-	20, // 47: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
-	22, // 48: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
-	26, // 49: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
-	33, // 50: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
-	28, // 51: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
-	30, // 52: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
-	41, // [41:53] is the sub-list for method output_type
-	29, // [29:41] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	36, // 23: granary.v1.CreateTestRunResponse.interim_time_left:type_name -> google.protobuf.Duration
+	23, // 24: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
+	23, // 25: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
+	37, // 26: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	13, // 27: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
+	24, // 28: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
+	23, // 29: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
+	0,  // 30: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
+	6,  // 31: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
+	9,  // 32: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
+	11, // 33: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
+	15, // 34: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
+	17, // 35: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
+	19, // 36: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
+	21, // 37: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
+	25, // 38: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
+	32, // 39: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
+	27, // 40: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
+	29, // 41: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
+	1,  // 42: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
+	7,  // 43: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
+	10, // 44: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
+	12, // 45: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
+	16, // 46: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
+	18, // 47: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
+	20, // 48: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
+	22, // 49: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
+	26, // 50: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
+	33, // 51: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
+	28, // 52: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
+	30, // 53: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
+	42, // [42:54] is the sub-list for method output_type
+	30, // [30:42] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_quality_proto_init() }

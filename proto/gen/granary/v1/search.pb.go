@@ -817,9 +817,11 @@ type SearchResponse struct {
 	NextPageToken string `protobuf:"bytes,111,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// Number of documents that a local model has yet to embed. Until it is 0, the ranking is not
 	// final: they are searched with the built-in model. Not set in keyword mode.
-	InterimCount  int32 `protobuf:"varint,112,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	InterimCount int32 `protobuf:"varint,112,opt,name=interim_count,json=interimCount,proto3" json:"interim_count,omitempty"`
+	// Estimated time until interim_count is 0, as in Generation.
+	InterimTimeLeft *durationpb.Duration `protobuf:"bytes,300,opt,name=interim_time_left,json=interimTimeLeft,proto3" json:"interim_time_left,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
@@ -955,6 +957,13 @@ func (x *SearchResponse) GetInterimCount() int32 {
 		return x.InterimCount
 	}
 	return 0
+}
+
+func (x *SearchResponse) GetInterimTimeLeft() *durationpb.Duration {
+	if x != nil {
+		return x.InterimTimeLeft
+	}
+	return nil
 }
 
 // A word of a query that seems misspelled, and the word that was probably meant.
@@ -1510,7 +1519,10 @@ type ScoreParts struct {
 	// The factor by which the document's date changed the score. Unset if dates played no part.
 	Recency *float64 `protobuf:"fixed64,110,opt,name=recency,proto3,oneof" json:"recency,omitempty"`
 	// The factor from the weight of the hit's knowledge base. Unset if it is 1.
-	Weight        *float64 `protobuf:"fixed64,111,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
+	Weight *float64 `protobuf:"fixed64,111,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
+	// The document boost, from 0 to 1. It is above 0 if the query names the hit's document by its name,
+	// title, date, metadata or opening text, and higher for long documents.
+	Document      float64 `protobuf:"fixed64,300,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1583,6 +1595,13 @@ func (x *ScoreParts) GetRecency() float64 {
 func (x *ScoreParts) GetWeight() float64 {
 	if x != nil && x.Weight != nil {
 		return *x.Weight
+	}
+	return 0
+}
+
+func (x *ScoreParts) GetDocument() float64 {
+	if x != nil {
+		return x.Document
 	}
 	return 0
 }
@@ -1906,7 +1925,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
 	"\ferror_reason\x18\x03 \x01(\tR\verrorReason\x12#\n" +
-	"\rerror_message\x18\x04 \x01(\tR\ferrorMessage\"\x8c\x05\n" +
+	"\rerror_message\x18\x04 \x01(\tR\ferrorMessage\"\xd4\x05\n" +
 	"\x0eSearchResponse\x12#\n" +
 	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
@@ -1924,7 +1943,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x0fcorrected_query\x18\x0f \x01(\tR\x0ecorrectedQuery\x12J\n" +
 	"\x0fknowledge_bases\x18n \x03(\v2!.granary.v1.SearchedKnowledgeBaseR\x0eknowledgeBases\x12&\n" +
 	"\x0fnext_page_token\x18o \x01(\tR\rnextPageToken\x12#\n" +
-	"\rinterim_count\x18p \x01(\x05R\finterimCount\"f\n" +
+	"\rinterim_count\x18p \x01(\x05R\finterimCount\x12F\n" +
+	"\x11interim_time_left\x18\xac\x02 \x01(\v2\x19.google.protobuf.DurationR\x0finterimTimeLeft\"f\n" +
 	"\n" +
 	"Correction\x12\x1a\n" +
 	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
@@ -1987,7 +2007,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x05start\x18\x01 \x01(\x05R\x05start\x12\x1d\n" +
 	"\n" +
 	"body_start\x18\x02 \x01(\x05R\tbodyStart\x12\x16\n" +
-	"\x06anchor\x18\x03 \x01(\tR\x06anchor\"\xc4\x01\n" +
+	"\x06anchor\x18\x03 \x01(\tR\x06anchor\"\xe1\x01\n" +
 	"\n" +
 	"ScoreParts\x12\x12\n" +
 	"\x04bm25\x18\x01 \x01(\x01R\x04bm25\x12\x18\n" +
@@ -1996,7 +2016,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"has_vector\x18\x04 \x01(\bR\thasVector\x12\x1d\n" +
 	"\arecency\x18n \x01(\x01H\x00R\arecency\x88\x01\x01\x12\x1b\n" +
-	"\x06weight\x18o \x01(\x01H\x01R\x06weight\x88\x01\x01B\n" +
+	"\x06weight\x18o \x01(\x01H\x01R\x06weight\x88\x01\x01\x12\x1b\n" +
+	"\bdocument\x18\xac\x02 \x01(\x01R\bdocumentB\n" +
 	"\n" +
 	"\b_recencyB\t\n" +
 	"\a_weight\"/\n" +
@@ -2076,8 +2097,8 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*RetrievalConfig)(nil),       // 22: granary.v1.RetrievalConfig
 	(*EndUser)(nil),               // 23: granary.v1.EndUser
 	(*EffectiveConfig)(nil),       // 24: granary.v1.EffectiveConfig
-	(*Chunk)(nil),                 // 25: granary.v1.Chunk
-	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(*Chunk)(nil),                 // 26: granary.v1.Chunk
 	(*MetadataValue)(nil),         // 27: granary.v1.MetadataValue
 	(*SuggestRequest)(nil),        // 28: granary.v1.SuggestRequest
 	(*ListFacetsRequest)(nil),     // 29: granary.v1.ListFacetsRequest
@@ -2100,36 +2121,37 @@ var file_granary_v1_search_proto_depIdxs = []int32{
 	12, // 12: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
 	10, // 13: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
 	8,  // 14: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
-	17, // 15: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	24, // 16: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	15, // 17: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	16, // 18: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	19, // 19: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	20, // 20: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	25, // 21: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	25, // 22: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	14, // 23: granary.v1.Hit.sections:type_name -> granary.v1.Section
-	21, // 24: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
-	18, // 25: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	26, // 26: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	27, // 27: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 28: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 29: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	28, // 30: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
-	29, // 31: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
-	2,  // 32: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 33: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	9,  // 34: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	11, // 35: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	30, // 36: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
-	31, // 37: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
-	3,  // 38: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 39: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	34, // [34:40] is the sub-list for method output_type
-	28, // [28:34] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	25, // 15: granary.v1.SearchResponse.interim_time_left:type_name -> google.protobuf.Duration
+	17, // 16: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	24, // 17: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	15, // 18: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	16, // 19: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	19, // 20: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	20, // 21: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	26, // 22: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	26, // 23: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	14, // 24: granary.v1.Hit.sections:type_name -> granary.v1.Section
+	21, // 25: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
+	18, // 26: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	25, // 27: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	27, // 28: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,  // 29: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	6,  // 30: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	28, // 31: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	29, // 32: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	2,  // 33: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 34: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	9,  // 35: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	11, // 36: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	30, // 37: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	31, // 38: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	3,  // 39: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 40: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	35, // [35:41] is the sub-list for method output_type
+	29, // [29:35] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }

@@ -16,7 +16,7 @@ from .._search import settings
 from .._sources import PART, Added, Item, Metadata, Source, describe, items
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
-from ..errors import AddFailed, GranaryError
+from ..errors import AddFailed, FailedPrecondition, GranaryError
 from .ask import Asking
 from .each import each
 from .records import Records
@@ -191,6 +191,25 @@ class KnowledgeBase(Asking, Records):
                     if not waiting.left:
                         break
         return waiting.failures
+
+    def wait_final(self) -> None:
+        """Waits until a local model has replaced the interim vectors of all processed documents.
+
+        Call it after ``add(wait=True)`` and before evaluating search. Raises ``FailedPrecondition`` if the
+        server lacks the model.
+        """
+        pause = 0.25
+        while True:
+            found = (self._api.knowledge_base.get_knowledge_base(v1.GetKnowledgeBaseRequest(name=self.id))).knowledge_base
+            assert found
+            serving = next((g for g in found.generations if g.interim_count), None)
+            if serving is None:
+                return
+            if serving.wait_reason == "MODEL_MISSING":
+                message = f"The server lacks the model {serving.model}; pull it and restart the server."
+                raise FailedPrecondition(message, reason=serving.wait_reason)
+            time.sleep(pause)
+            pause = min(pause * 1.5, 15)
 
     def search(
         self,

@@ -78,6 +78,9 @@ class Generation(Message):
     # Number of documents that wait for a local model, which embeds in the background. Until then,
     # semantic search finds them with the built-in model. They are not part of built_count.
     interim_count: int = 0
+    # Estimated time until interim_count is 0. Unset until the model's speed has been measured, while
+    # wait_reason is set, and for callers who may not see all documents.
+    interim_time_left: datetime.timedelta | None = None
 
 
 class KeptChunks(Message):

@@ -286,6 +286,10 @@ class CreateTestRunResponse(Message):
     """The response of the method with this name."""
 
     run: TestRun | None = None
+    # Number of documents that had interim vectors when the run began; see SearchResponse.interim_count.
+    interim_count: int = 0
+    # Estimated time from then until the ranking is final, as in Generation.
+    interim_time_left: datetime.timedelta | None = None
 
 
 class ListTestRunsRequest(Message):

@@ -196,6 +196,8 @@ class SearchResponse(Hits, Message):
     # Number of documents that a local model has yet to embed. Until it is 0, the ranking is not
     # final: they are searched with the built-in model. Not set in keyword mode.
     interim_count: int = 0
+    # Estimated time until interim_count is 0, as in Generation.
+    interim_time_left: datetime.timedelta | None = None
 
 
 class Correction(Message):
@@ -307,6 +309,9 @@ class ScoreParts(Message):
     recency: float | None = None
     # The factor from the weight of the hit's knowledge base. Unset if it is 1.
     weight: float | None = None
+    # The document boost, from 0 to 1. It is above 0 if the query names the hit's document by its name,
+    # title, date, metadata or opening text, and higher for long documents.
+    document: float = 0.0
 
 
 class Range(Message):

@@ -9544,8 +9544,13 @@ type CorpusStatistics struct {
 	BestScores []float64 `protobuf:"fixed64,4,rep,packed,name=best_scores,json=bestScores,proto3" json:"best_scores,omitempty"`
 	// The documents with the exact word of a one-word query. A knowledge base counts up to two.
 	ExactDocuments int32 `protobuf:"varint,5,opt,name=exact_documents,json=exactDocuments,proto3" json:"exact_documents,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The statistics that decide which documents the query names. The maps are keyed by query word.
+	Documents    int64                     `protobuf:"varint,300,opt,name=documents,proto3" json:"documents,omitempty"`
+	ProfileWords map[string]*ProfileCounts `protobuf:"bytes,301,rep,name=profile_words,json=profileWords,proto3" json:"profile_words,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The highest score of the documents that the word identifies.
+	ProfileBest   map[string]float64 `protobuf:"bytes,302,rep,name=profile_best,json=profileBest,proto3" json:"profile_best,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CorpusStatistics) Reset() {
@@ -9613,6 +9618,96 @@ func (x *CorpusStatistics) GetExactDocuments() int32 {
 	return 0
 }
 
+func (x *CorpusStatistics) GetDocuments() int64 {
+	if x != nil {
+		return x.Documents
+	}
+	return 0
+}
+
+func (x *CorpusStatistics) GetProfileWords() map[string]*ProfileCounts {
+	if x != nil {
+		return x.ProfileWords
+	}
+	return nil
+}
+
+func (x *CorpusStatistics) GetProfileBest() map[string]float64 {
+	if x != nil {
+		return x.ProfileBest
+	}
+	return nil
+}
+
+// How a query word occurs in the profiles of documents. See Counts in internal/search/profile.
+type ProfileCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Total         int64                  `protobuf:"varint,1,opt,name=total,proto3" json:"total,omitempty"`
+	Inside        int64                  `protobuf:"varint,2,opt,name=inside,proto3" json:"inside,omitempty"`
+	Span          int64                  `protobuf:"varint,3,opt,name=span,proto3" json:"span,omitempty"`
+	Longest       int64                  `protobuf:"varint,4,opt,name=longest,proto3" json:"longest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProfileCounts) Reset() {
+	*x = ProfileCounts{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProfileCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProfileCounts) ProtoMessage() {}
+
+func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
+func (*ProfileCounts) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *ProfileCounts) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ProfileCounts) GetInside() int64 {
+	if x != nil {
+		return x.Inside
+	}
+	return 0
+}
+
+func (x *ProfileCounts) GetSpan() int64 {
+	if x != nil {
+		return x.Span
+	}
+	return 0
+}
+
+func (x *ProfileCounts) GetLongest() int64 {
+	if x != nil {
+		return x.Longest
+	}
+	return 0
+}
+
 // A knowledge base's answer to a stage that precedes the search.
 type SearchSurvey struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -9635,7 +9730,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9647,7 +9742,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9660,7 +9755,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -9740,7 +9835,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9752,7 +9847,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9765,7 +9860,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -9824,7 +9919,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9836,7 +9931,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9849,7 +9944,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -10586,17 +10681,31 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0fAddedCorrection\x12\x1a\n" +
 	"\boriginal\x18\x01 \x01(\tR\boriginal\x12\x1c\n" +
 	"\tcorrected\x18\x02 \x01(\tR\tcorrected\x12\x12\n" +
-	"\x04rare\x18\x03 \x01(\bR\x04rare\"\xa2\x02\n" +
+	"\x04rare\x18\x03 \x01(\bR\x04rare\"\x95\x05\n" +
 	"\x10CorpusStatistics\x12\x16\n" +
 	"\x06chunks\x18\x01 \x01(\x03R\x06chunks\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x04R\x06length\x12T\n" +
 	"\vfrequencies\x18\x03 \x03(\v22.granary.node.v1.CorpusStatistics.FrequenciesEntryR\vfrequencies\x12\x1f\n" +
 	"\vbest_scores\x18\x04 \x03(\x01R\n" +
 	"bestScores\x12'\n" +
-	"\x0fexact_documents\x18\x05 \x01(\x05R\x0eexactDocuments\x1a>\n" +
+	"\x0fexact_documents\x18\x05 \x01(\x05R\x0eexactDocuments\x12\x1d\n" +
+	"\tdocuments\x18\xac\x02 \x01(\x03R\tdocuments\x12Y\n" +
+	"\rprofile_words\x18\xad\x02 \x03(\v23.granary.node.v1.CorpusStatistics.ProfileWordsEntryR\fprofileWords\x12V\n" +
+	"\fprofile_best\x18\xae\x02 \x03(\v22.granary.node.v1.CorpusStatistics.ProfileBestEntryR\vprofileBest\x1a>\n" +
 	"\x10FrequenciesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xaa\x05\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a_\n" +
+	"\x11ProfileWordsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.granary.node.v1.ProfileCountsR\x05value:\x028\x01\x1a>\n" +
+	"\x10ProfileBestEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"k\n" +
+	"\rProfileCounts\x12\x14\n" +
+	"\x05total\x18\x01 \x01(\x03R\x05total\x12\x16\n" +
+	"\x06inside\x18\x02 \x01(\x03R\x06inside\x12\x12\n" +
+	"\x04span\x18\x03 \x01(\x03R\x04span\x12\x18\n" +
+	"\alongest\x18\x04 \x01(\x03R\alongest\"\xaa\x05\n" +
 	"\fSearchSurvey\x129\n" +
 	"\x06corpus\x18\x01 \x01(\v2!.granary.node.v1.CorpusStatisticsR\x06corpus\x12T\n" +
 	"\runknown_words\x18\x02 \x03(\v2/.granary.node.v1.SearchSurvey.UnknownWordsEntryR\funknownWords\x12\x1a\n" +
@@ -10652,7 +10761,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -10740,261 +10849,264 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*SearchPart)(nil),                          // 83: granary.node.v1.SearchPart
 	(*AddedCorrection)(nil),                     // 84: granary.node.v1.AddedCorrection
 	(*CorpusStatistics)(nil),                    // 85: granary.node.v1.CorpusStatistics
-	(*SearchSurvey)(nil),                        // 86: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 87: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 88: granary.node.v1.SearchPageToken
-	nil,                                         // 89: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 90: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 91: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 92: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 93: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 94: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 95: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 96: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 97: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 98: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 99: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 100: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 101: granary.v1.Document
-	(*v1.Event)(nil),                            // 102: granary.v1.Event
-	(*v1.Progress)(nil),                         // 103: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 104: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 105: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 106: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 107: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 108: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 109: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 110: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 111: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 112: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 113: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 114: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 115: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 116: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 117: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 118: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 119: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 120: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 121: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 122: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 123: granary.v1.SuggestRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 124: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 125: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 126: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 127: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 128: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 129: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 130: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 131: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 132: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 133: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 134: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 135: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 136: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 137: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 138: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 139: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 140: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 141: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 142: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 143: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 144: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 145: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 146: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 147: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 148: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 149: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 150: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 151: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 152: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 153: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 154: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 155: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 156: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 157: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 158: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 159: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 160: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 161: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 162: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 163: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 164: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 165: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 166: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 167: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 168: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 169: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 170: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 171: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 172: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 173: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 174: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 175: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 176: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 177: granary.v1.ListFacetsRequest
-	(*v1.ListDocumentsResponse)(nil),            // 178: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 179: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 180: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 181: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 182: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 183: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 184: granary.v1.ListFacetsResponse
-	(*v1.AccessRule)(nil),                       // 185: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 186: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 187: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 188: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 189: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 190: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 191: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 192: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 193: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 194: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 195: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 196: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 197: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 198: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 199: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 200: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 201: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 202: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 203: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 204: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 205: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 206: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 207: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 208: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 209: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 210: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 211: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 212: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 213: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 214: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 215: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 216: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 217: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 218: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 219: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 220: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 221: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 222: granary.v1.Webhook
-	(*v1.PublicKey)(nil),                        // 223: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 224: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 225: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 226: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 227: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 228: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 229: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 230: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 231: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 232: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 233: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 234: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 235: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 236: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 237: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 238: granary.v1.ListGroupMembersRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 239: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 240: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 241: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 242: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 243: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 244: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 245: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 246: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 247: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 248: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 249: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 250: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 251: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 252: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 253: granary.v1.RecountUsageRequest
-	(*v1.DeleteFileRequest)(nil),                // 254: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 255: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 256: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 257: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 258: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 259: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 260: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 261: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 262: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 263: granary.v1.File
-	(*v1.Tenant)(nil),                           // 264: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 265: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 266: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 267: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 268: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 269: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 270: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 271: granary.v1.ListGroupMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 272: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 273: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 274: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 275: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 276: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 277: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 278: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 279: granary.v1.ListWebhookDeliveriesResponse
+	(*ProfileCounts)(nil),                       // 86: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 87: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 88: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 89: granary.node.v1.SearchPageToken
+	nil,                                         // 90: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 91: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 92: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 93: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 94: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 95: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 96: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 97: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 98: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 99: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 100: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 101: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 102: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 103: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 104: granary.v1.Document
+	(*v1.Event)(nil),                            // 105: granary.v1.Event
+	(*v1.Progress)(nil),                         // 106: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 107: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 108: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 109: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 110: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 111: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 112: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 113: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 114: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 115: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 116: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 117: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 118: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 119: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 120: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 121: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 122: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 123: granary.v1.DownloadDocumentRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 124: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 125: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 126: granary.v1.SuggestRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 127: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 128: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 129: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 130: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 131: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 132: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 133: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 134: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 135: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 136: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 137: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 138: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 139: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 140: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 141: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 142: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 143: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 144: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 145: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 146: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 147: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 148: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 149: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 150: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 151: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 152: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 153: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 154: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 155: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 156: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 157: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 158: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 159: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 160: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 161: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 162: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 163: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 164: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 165: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 166: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 167: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 168: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 169: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 170: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 171: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 172: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 173: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 174: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 175: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 176: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 177: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 178: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 179: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 180: granary.v1.ListFacetsRequest
+	(*v1.ListDocumentsResponse)(nil),            // 181: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 182: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 183: granary.v1.GetDocumentTextResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 184: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 185: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 186: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 187: granary.v1.ListFacetsResponse
+	(*v1.AccessRule)(nil),                       // 188: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 189: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 190: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 191: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 192: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 193: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 194: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 195: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 196: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 197: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 198: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 199: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 200: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 201: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 202: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 203: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 204: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 205: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 206: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 207: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 208: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 209: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 210: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 211: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 212: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 213: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 214: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 215: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 216: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 217: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 218: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 219: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 220: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 221: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 222: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 223: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 224: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 225: granary.v1.Webhook
+	(*v1.PublicKey)(nil),                        // 226: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 227: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 228: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 229: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 230: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 231: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 232: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 233: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 234: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 235: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 236: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 237: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 238: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 239: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 240: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 241: granary.v1.ListGroupMembersRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 242: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 243: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 244: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 245: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 246: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 247: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 248: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 249: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 250: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 251: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 252: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 253: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 254: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 255: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 256: granary.v1.RecountUsageRequest
+	(*v1.DeleteFileRequest)(nil),                // 257: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 258: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 259: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 260: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 261: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 262: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 263: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 264: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 265: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 266: granary.v1.File
+	(*v1.Tenant)(nil),                           // 267: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 268: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 269: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 270: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 271: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 272: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 273: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 274: granary.v1.ListGroupMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 275: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 276: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 277: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 278: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 279: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 280: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 281: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 282: granary.v1.ListWebhookDeliveriesResponse
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	96,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	99,  // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	97,  // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	98,  // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	89,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	100, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	101, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	90,  // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	96,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	99,  // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	99,  // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	102, // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	12,  // 13: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	100, // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	103, // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	12,  // 15: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	101, // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	99,  // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	104, // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	102, // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 18: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	96,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	98,  // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	102, // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	103, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	90,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	104, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	99,  // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	101, // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	105, // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	106, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	91,  // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	107, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	27,  // 25: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	99,  // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	102, // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 27: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	101, // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	105, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	106, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	107, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	108, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	109, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	104, // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	108, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	109, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	110, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	111, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	112, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 34: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
 	82,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
 	83,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	105, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	110, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	111, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	112, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	108, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	113, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	114, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	115, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	12,  // 41: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	113, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	114, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	115, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	116, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	117, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	118, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	119, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	120, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	121, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	122, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	123, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	116, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	117, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	118, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	119, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	120, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	121, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	122, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	123, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	124, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	125, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	126, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	35,  // 53: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	124, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	125, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	126, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	127, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	128, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	127, // 54: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	128, // 55: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	129, // 56: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	130, // 57: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	131, // 58: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	7,   // 59: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	21,  // 60: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	24,  // 61: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
@@ -11006,189 +11118,189 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	74,  // 67: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	29,  // 68: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	23,  // 69: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	129, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	130, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	131, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	132, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	133, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	134, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	135, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	136, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	137, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	138, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	139, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	132, // 70: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	133, // 71: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	134, // 72: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	135, // 73: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	136, // 74: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	137, // 75: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	138, // 76: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	139, // 77: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	140, // 78: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	141, // 79: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	142, // 80: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	17,  // 81: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	140, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	141, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	142, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	143, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	144, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	145, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	146, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	147, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	148, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	143, // 82: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	144, // 83: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	145, // 84: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	146, // 85: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	147, // 86: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	148, // 87: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	149, // 88: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	150, // 89: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	151, // 90: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	18,  // 91: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	149, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	150, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	151, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	152, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	153, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	152, // 92: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	153, // 93: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	154, // 94: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	155, // 95: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	156, // 96: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	30,  // 97: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	154, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	155, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	156, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	157, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	158, // 102: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	159, // 103: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	160, // 104: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	161, // 105: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	157, // 98: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	158, // 99: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	159, // 100: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	160, // 101: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	161, // 102: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	162, // 103: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	163, // 104: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	164, // 105: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	31,  // 106: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	162, // 107: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	165, // 107: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	32,  // 108: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	163, // 109: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	164, // 110: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	166, // 109: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	167, // 110: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	37,  // 111: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	39,  // 112: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	165, // 113: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	166, // 114: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	167, // 115: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	168, // 113: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	169, // 114: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	170, // 115: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
 	20,  // 116: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	168, // 117: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	169, // 118: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	170, // 119: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	171, // 120: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	172, // 121: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	171, // 117: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	172, // 118: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	173, // 119: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	174, // 120: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	175, // 121: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
 	13,  // 122: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
 	14,  // 123: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	173, // 124: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	174, // 125: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	176, // 124: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	177, // 125: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	16,  // 126: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	175, // 127: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	176, // 128: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	177, // 129: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	178, // 127: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	179, // 128: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	180, // 129: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
 	1,   // 130: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	86,  // 131: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	87,  // 132: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	87,  // 131: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	88,  // 132: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
 	9,   // 133: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	104, // 134: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	107, // 134: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	19,  // 135: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	101, // 136: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	178, // 137: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	179, // 138: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	180, // 139: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	104, // 136: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	181, // 137: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	182, // 138: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	183, // 139: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
 	36,  // 140: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	181, // 141: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	182, // 142: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	183, // 143: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	184, // 144: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	185, // 145: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	186, // 146: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	187, // 147: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	184, // 141: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	185, // 142: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	186, // 143: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	187, // 144: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	188, // 145: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	189, // 146: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	190, // 147: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
 	8,   // 148: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
 	22,  // 149: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
 	33,  // 150: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	188, // 151: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	189, // 152: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	190, // 153: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	191, // 154: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	192, // 155: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	193, // 156: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	194, // 157: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	195, // 158: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	196, // 159: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	197, // 160: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	198, // 161: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	199, // 162: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	200, // 163: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	106, // 164: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	201, // 165: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	202, // 166: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	203, // 167: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	204, // 168: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	191, // 151: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	192, // 152: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	193, // 153: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	194, // 154: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	195, // 155: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	196, // 156: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	197, // 157: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	198, // 158: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	199, // 159: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	200, // 160: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	201, // 161: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	202, // 162: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	203, // 163: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	109, // 164: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	204, // 165: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	205, // 166: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	206, // 167: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	207, // 168: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
 	54,  // 169: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	205, // 170: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	109, // 171: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	206, // 172: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	208, // 170: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	112, // 171: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	209, // 172: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
 	26,  // 173: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
 	76,  // 174: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
 	72,  // 175: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
 	38,  // 176: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
 	40,  // 177: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	207, // 178: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	208, // 179: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	209, // 180: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	210, // 181: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	211, // 182: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	212, // 183: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	213, // 184: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	210, // 178: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	211, // 179: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	212, // 180: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	213, // 181: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	214, // 182: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	215, // 183: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	216, // 184: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
 	15,  // 185: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	214, // 186: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	215, // 187: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	216, // 188: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	217, // 189: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	218, // 190: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	219, // 191: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	217, // 186: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	218, // 187: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	219, // 188: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	220, // 189: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	221, // 190: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	222, // 191: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
 	43,  // 192: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	220, // 193: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	221, // 194: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	222, // 195: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	219, // 196: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	223, // 193: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	224, // 194: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	225, // 195: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	222, // 196: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
 	4,   // 197: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	98,  // 198: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	101, // 198: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
 	50,  // 199: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 200: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	98,  // 201: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	223, // 202: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	224, // 203: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	225, // 204: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	226, // 205: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	227, // 206: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	101, // 201: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	226, // 202: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	227, // 203: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	228, // 204: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	229, // 205: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	230, // 206: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
 	56,  // 207: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	98,  // 208: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	98,  // 209: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	96,  // 210: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	96,  // 211: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	101, // 208: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	101, // 209: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	99,  // 210: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	99,  // 211: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
 	1,   // 212: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	228, // 213: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	229, // 214: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	231, // 213: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	232, // 214: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
 	57,  // 215: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
 	58,  // 216: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
 	59,  // 217: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	230, // 218: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	233, // 218: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
 	24,  // 219: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
 	48,  // 220: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
 	55,  // 221: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
 	52,  // 222: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	231, // 223: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	232, // 224: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	233, // 225: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	234, // 223: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	235, // 224: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	236, // 225: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
 	53,  // 226: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	234, // 227: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	235, // 228: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	237, // 227: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	238, // 228: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
 	6,   // 229: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	236, // 230: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	237, // 231: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	238, // 232: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	239, // 233: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	240, // 234: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	241, // 235: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	242, // 236: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	243, // 237: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	244, // 238: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	224, // 239: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	245, // 240: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	246, // 241: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	247, // 242: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	248, // 243: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	249, // 244: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	250, // 245: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	239, // 230: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	240, // 231: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	241, // 232: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	242, // 233: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	243, // 234: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	244, // 235: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	245, // 236: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	246, // 237: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	247, // 238: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	227, // 239: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	248, // 240: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	249, // 241: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	250, // 242: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	251, // 243: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	252, // 244: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	253, // 245: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
 	51,  // 246: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	251, // 247: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	254, // 247: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
 	60,  // 248: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	252, // 249: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	255, // 249: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
 	65,  // 250: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
 	78,  // 251: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	253, // 252: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	256, // 252: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
 	69,  // 253: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
 	64,  // 254: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
 	77,  // 255: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
@@ -11196,73 +11308,76 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	81,  // 257: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
 	67,  // 258: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
 	63,  // 259: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	254, // 260: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	257, // 260: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
 	45,  // 261: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	255, // 262: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	256, // 263: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	257, // 264: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	258, // 265: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	258, // 262: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	259, // 263: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	260, // 264: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	261, // 265: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
 	46,  // 266: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	259, // 267: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	260, // 268: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	261, // 269: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	262, // 267: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	263, // 268: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	264, // 269: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
 	44,  // 270: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	262, // 271: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	265, // 271: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
 	11,  // 272: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	263, // 273: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	217, // 274: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	243, // 275: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	235, // 276: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	266, // 273: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	220, // 274: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	246, // 275: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	238, // 276: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
 	9,   // 277: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	98,  // 278: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	106, // 279: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	101, // 278: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	109, // 279: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
 	73,  // 280: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
 	73,  // 281: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	98,  // 282: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	96,  // 283: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	101, // 282: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	99,  // 283: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
 	9,   // 284: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	264, // 285: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	267, // 285: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
 	42,  // 286: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	265, // 287: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	268, // 287: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
 	33,  // 288: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
 	49,  // 289: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	266, // 290: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	267, // 291: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	268, // 292: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	269, // 293: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	270, // 294: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	271, // 295: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	243, // 296: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	272, // 297: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	273, // 298: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	269, // 290: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	270, // 291: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	271, // 292: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	272, // 293: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	273, // 294: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	274, // 295: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	246, // 296: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	275, // 297: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	276, // 298: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
 	61,  // 299: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	274, // 300: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	275, // 301: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	277, // 300: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	278, // 301: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
 	66,  // 302: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
 	79,  // 303: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	276, // 304: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	279, // 304: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
 	68,  // 305: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
 	47,  // 306: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	277, // 307: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	278, // 308: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	279, // 309: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	280, // 307: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	281, // 308: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	282, // 309: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
 	0,   // 310: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
 	85,  // 311: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
 	84,  // 312: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	91,  // 313: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	85,  // 314: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	92,  // 315: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	82,  // 316: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	93,  // 317: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	94,  // 318: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	98,  // 319: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	95,  // 320: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	101, // 321: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	322, // [322:322] is the sub-list for method output_type
-	322, // [322:322] is the sub-list for method input_type
-	322, // [322:322] is the sub-list for extension type_name
-	322, // [322:322] is the sub-list for extension extendee
-	0,   // [0:322] is the sub-list for field type_name
+	92,  // 313: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	93,  // 314: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	94,  // 315: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	85,  // 316: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	95,  // 317: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	82,  // 318: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	96,  // 319: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	97,  // 320: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	101, // 321: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	98,  // 322: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	104, // 323: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	86,  // 324: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	325, // [325:325] is the sub-list for method output_type
+	325, // [325:325] is the sub-list for method input_type
+	325, // [325:325] is the sub-list for extension type_name
+	325, // [325:325] is the sub-list for extension extendee
+	0,   // [0:325] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -11519,7 +11634,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   95,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
