@@ -270,3 +270,28 @@ func TestTheReceivingNodeEmbedsQueries_N4(t *testing.T) {
 		})
 	}
 }
+
+func TestTheTimeLeftForFinalVectorsFollowsTheSpeedSoFar_C5(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{local: true, cached: true}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		wantLeft := func(want time.Duration) {
+			t.Helper()
+			synctest.Wait()
+			r, err := c.searchFor(&granaryv1.SearchRequest{Query: "beans"})
+			c.do(err)
+			if g := c.standing().GetGenerations()[0]; g.GetInterimTimeLeft().AsDuration() != want || r.GetInterimTimeLeft().AsDuration() != want {
+				t.Errorf("the generation has %v left and a search %v, want %v", g.GetInterimTimeLeft(), r.GetInterimTimeLeft(), want)
+			}
+		}
+		for i, want := range []time.Duration{0, 5 * time.Second} {
+			goOn := w.faults.stall("LocalPassage")
+			c.version(fmt.Sprint("d", i), fmt.Sprint("harvest number ", i))
+			wantLeft(want)
+			time.Sleep(5 * time.Second)
+			goOn()
+			c.serves(localModel)
+			wantLeft(0)
+		}
+	})
+}

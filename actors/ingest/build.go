@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/internal/domain/journal"
@@ -24,6 +26,8 @@ type Build struct {
 	NewAttempt      string            // attempt ID to use if the document is rechunked
 	rechunkErr      *kb.DocumentError // why the document keeps its current chunks
 	Cancel          context.CancelFunc
+	Speed           *Speed       // measures the embedding; may be nil
+	embedded        atomic.Int64 // chunks so far
 }
 
 // Rechunked is a version whose new chunks are stored but not embedded yet.
@@ -47,6 +51,9 @@ type BuildResult struct {
 func (b *Build) Matches(d *kb.Document) bool {
 	return d != nil && d.State != kb.StateDeleting && d.Live != nil && d.Live.Attempt == b.Doc.Live.Attempt
 }
+
+// ChunksLeft returns how many chunks of the live version a running build has yet to embed.
+func (b *Build) ChunksLeft() int { return max(0, b.Doc.Live.Chunks-int(b.embedded.Load())) }
 
 // Run performs the build. It returns a panic as an error.
 func (b *Build) Run(ctx context.Context) (m *BuildResult) {
@@ -151,10 +158,13 @@ func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attem
 		if b.progressed && !b.Permit.Retain(kb.PendingReindex) {
 			return nil, ErrYielded
 		}
-		to := min(from+EmbedBatch, len(rows))
-		if _, err := b.embedBatch(ctx, rows[from:to], embeddings[from:to], title); err != nil {
+		to, began := min(from+EmbedBatch, len(rows)), time.Now()
+		computed, err := b.embedBatch(ctx, rows[from:to], embeddings[from:to], title)
+		if err != nil {
 			return nil, err
 		}
+		b.embedded.Store(int64(to))
+		b.Speed.record(len(computed), time.Since(began))
 	}
 	_, embedded, err := b.Pipeline.Chunks.CountChunks(ctx, b.Scope, attempt, b.Model.Name())
 	if err == nil && embedded != len(rows) {

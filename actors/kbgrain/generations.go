@@ -298,7 +298,7 @@ func (r *rebuilder) generationsProto() []*granaryv1.Generation {
 	serving.Model = r.servingModel()
 	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-keywordOnly-interim, all)}
 	if out[0].InterimCount = int64(interim); interim > 0 {
-		out[0].WaitReason = r.waitReason(serving)
+		out[0].WaitReason, out[0].InterimTimeLeft = r.waitReason(serving), r.interimTimeLeft()
 	}
 	if next := r.kb.Generations.Building(); next != nil {
 		p := generationProto(r.ID().ID, next, buildState(next, built == all), built, all)

@@ -3,6 +3,8 @@ package kbgrain
 import (
 	"runtime"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -31,21 +33,38 @@ func (r *rebuilder) interimCount() int {
 	return n
 }
 
-// visibleInterimCount is interimCount for the documents that a search may show.
-func (r *rebuilder) visibleInterimCount(access *retrieval.Access) (n int) {
-	model := r.cfg.Models.Of(r.kb)
-	if model.Interim == nil {
-		return 0
+// interimTimeLeft estimates how long replacing the interim vectors will take, or returns nil if that is unknown.
+func (r *rebuilder) interimTimeLeft() *durationpb.Duration {
+	b := r.ensurePlan()
+	chunks, runs := b.interim.Chunks(), 0
+	for _, run := range b.runs {
+		if run.ReplacesInterim {
+			chunks, runs = chunks+run.ChunksLeft(), runs+1
+		}
 	}
-	if all := r.interimCount(); all == 0 || !access.Restricted {
-		return all
+	left := b.speed.TimeFor(chunks / max(1, runs))
+	if left == 0 || r.waitReason(r.kb.Generations.Serving()) != "" {
+		return nil
+	}
+	return durationpb.New(left)
+}
+
+// visibleInterim describes the interim vectors of the documents that a search may show. A restricted caller
+// gets no estimate, because it depends on hidden documents (INV17).
+func (r *rebuilder) visibleInterim(access *retrieval.Access) (out retrieval.Interim) {
+	model := r.cfg.Models.Of(r.kb)
+	if model.Interim == nil || r.interimCount() == 0 {
+		return out
+	}
+	if !access.Restricted {
+		return retrieval.Interim{Documents: int32(r.interimCount()), TimeLeft: r.interimTimeLeft()}
 	}
 	for d := range r.kb.Documents.All {
 		if model.IsInterim(d) && access.Allows(d) {
-			n++
+			out.Documents++
 		}
 	}
-	return n
+	return out
 }
 
 // hasUncommittedInterim reports whether a pending commit gives a document interim vectors. The plan learns of

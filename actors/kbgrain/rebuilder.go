@@ -42,6 +42,7 @@ type buildPlan struct {
 	retryAt    time.Time                    // when building continues after a failure
 	failures   int                          // consecutive
 	waitReason string                       // of the last failure
+	speed      ingest.Speed                 // of replacing interim vectors
 }
 
 // builtMsg carries the result of a build to the mailbox.
@@ -70,12 +71,12 @@ func (r *rebuilder) enqueue(id string, d *kb.Document) {
 	b.dequeue(id)
 	switch model := r.cfg.Models.Of(r.kb); {
 	case model.IsInterim(d):
-		b.interim.Add(id)
+		b.interim.Add(id, d.Live.Chunks)
 	case d.HasStaleVectors(model.Name(), r.kb.Generations.Serving().Vectors):
-		b.serving.Add(id)
+		b.serving.Add(id, d.Live.Chunks)
 	}
 	if r.kb.Generations.Building() != nil && d.Unbuilt() {
-		b.next.Add(id)
+		b.next.Add(id, d.Live.Chunks)
 	}
 }
 
@@ -195,6 +196,9 @@ func (r *rebuilder) startBuilds() (waiting int) {
 			ReplacesInterim: queue == &b.interim, NewAttempt: ids.NewAttempt(r.scope()), Cancel: cancel}
 		if !run.Serving {
 			run.Rechunked = b.rechunked[id]
+		}
+		if run.ReplacesInterim {
+			run.Speed = &b.speed
 		}
 		b.runs[id] = run
 		r.launch(ctx, run)

@@ -63,10 +63,9 @@ func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
 			out.DocumentCounts[kb.DocumentState(state).String()] = n
 		}
 	}
-	if serving := out.GetGenerations()[0]; interim == 0 {
-		serving.InterimCount, serving.WaitReason = 0, ""
-	} else {
-		serving.InterimCount = interim
+	serving := out.GetGenerations()[0]
+	if serving.InterimCount, serving.InterimTimeLeft = interim, nil; interim == 0 {
+		serving.WaitReason = ""
 	}
 	for _, gen := range out.GetGenerations() {
 		gen.Kept = slices.DeleteFunc(gen.Kept, func(k *granaryv1.KeptChunks) bool {

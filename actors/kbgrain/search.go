@@ -224,7 +224,7 @@ func (s *searchCall) selectIndex() bool {
 	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
 	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(&t.Access), g.StateHash(), g.Committed(), g.kb.Versions.OldestRevision()
 	if t.Config.Mode != settings.ModeKeyword {
-		t.Notice, t.Interim = g.work.rebuilder.searchNotice(&t.Access), g.work.rebuilder.visibleInterimCount(&t.Access)
+		t.Notice, t.Interim = g.work.rebuilder.searchNotice(&t.Access), g.work.rebuilder.visibleInterim(&t.Access)
 	}
 	return true
 }

@@ -81,3 +81,24 @@ func TestATypoInOneKnowledgeBaseDoesNotHideTheRightSpellingInAnother_K3_L5(t *te
 		t.Errorf("found %s by %q", names(got), got.GetCorrectedQuery())
 	}
 }
+
+func TestANamedDocumentIsBoostedAsInOneKnowledgeBase_L5(t *testing.T) {
+	f := newFixture(t)
+	for i, opening := range []string{"Acme 2020", "Acme 2021", "Globex 2020", "Globex 2021", "Initech 2022"} {
+		texts := append([]string{opening, "the notice period"}, slices.Repeat([]string{"other terms"}, 10+5*i)...)
+		f.add("all", fmt.Sprint("d", i), texts...)
+		f.add(fmt.Sprint("part", i%2), fmt.Sprint("d", i), texts...)
+	}
+	search := func(ids ...string) []*v1.Hit {
+		req := request("notice period of Acme in 2021", ids...)
+		req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
+		return f.search(req).GetHits()
+	}
+	for range 2 {
+		want, got := search("all"), search("part0", "part1")
+		if want[0].GetParts().GetDocument() == 0 || !slices.EqualFunc(want, got, func(a, b *v1.Hit) bool { return math.Abs(a.GetScore()-b.GetScore()) < 1e-5 }) {
+			t.Errorf("reranker %v: found %v, and in one knowledge base %v", f.searcher.Reranker != nil, got, want)
+		}
+		f.searcher.Reranker = f
+	}
+}

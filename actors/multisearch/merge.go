@@ -52,6 +52,9 @@ func (r *run) mergeStatus() *granaryv1.SearchResponse {
 		found := m.reply.GetSearch()
 		out.FallbackUsed, out.Message = cmp.Or(out.GetFallbackUsed(), found.GetFallbackUsed()), joinMessages(out.GetMessage(), found.GetMessage())
 		out.InterimCount += found.GetInterimCount()
+		if left := found.GetInterimTimeLeft(); left.GetSeconds() > out.GetInterimTimeLeft().GetSeconds() {
+			out.InterimTimeLeft = left
+		}
 		out.Stale = out.GetStale() || found.GetStale()
 		out.Doubtful = out.GetDoubtful() && (found.GetDoubtful() || len(found.GetHits()) == 0)
 		if pending := found.GetOnTheWay(); pending != nil {

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/profile"
 	"granary.dev/granary/internal/search/recency"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -109,7 +110,7 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 	}
 	for i, h := range hits {
 		if h.Score *= (1 - share) / cmp.Or(h.GetParts().GetRecency(), 1); i < len(scores) {
-			h.Score += share * scores[i] * cmp.Or(h.GetParts().GetWeight(), 1)
+			h.Score += share * profile.Lift(scores[i], h.GetParts().GetDocument()) * cmp.Or(h.GetParts().GetWeight(), 1)
 		}
 		h.Parts.Recency = nil
 	}

@@ -37,6 +37,9 @@ func (r *run) survey(ctx context.Context) {
 		m.part.Charged, m.skipped = m.survey().GetCharged(), hasPhrase && m.survey().GetNoPhrase()
 		if r.embeddings = append(r.embeddings, m.survey().GetEmbeddings()...); !m.skipped {
 			corpus.BestScores = append(corpus.BestScores, m.survey().GetCorpus().GetBestScores()...)
+			for word, score := range m.survey().GetCorpus().GetProfileBest() {
+				corpus.ProfileBest[word] = max(corpus.ProfileBest[word], score)
+			}
 		}
 	}
 	slices.Sort(corpus.BestScores)
@@ -106,14 +109,21 @@ func (r *run) language() (language string) {
 }
 
 func (r *run) sumStatistics() *nodev1.CorpusStatistics {
-	sum := &nodev1.CorpusStatistics{Frequencies: make(map[string]int64)}
+	sum := &nodev1.CorpusStatistics{Frequencies: make(map[string]int64),
+		ProfileWords: make(map[string]*nodev1.ProfileCounts), ProfileBest: make(map[string]float64)}
 	for _, m := range r.active() {
 		c := m.survey().GetCorpus()
 		sum.Chunks += c.GetChunks()
 		sum.Length += c.GetLength()
 		sum.ExactDocuments += c.GetExactDocuments()
+		sum.Documents += c.GetDocuments()
 		for word, n := range c.GetFrequencies() {
 			sum.Frequencies[word] += n
+		}
+		for word, n := range c.GetProfileWords() {
+			was := sum.GetProfileWords()[word]
+			sum.ProfileWords[word] = &nodev1.ProfileCounts{Total: was.GetTotal() + n.GetTotal(), Inside: was.GetInside() + n.GetInside(),
+				Span: was.GetSpan() + n.GetSpan(), Longest: max(was.GetLongest(), n.GetLongest())}
 		}
 	}
 	return sum

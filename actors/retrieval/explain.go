@@ -3,6 +3,7 @@ package retrieval
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -54,6 +55,9 @@ func (q *Query) explain(res search.Result) *granaryv1.Explain {
 		} {
 			out.Steps = append(out.Steps, &granaryv1.ExplainStep{Name: part.name, Took: durationpb.New(part.took), Detail: part.detail})
 		}
+	}
+	if len(p.Identifiers) > 0 {
+		out.Plan += ", document boost for " + strings.Join(p.Identifiers, " ")
 	}
 	if text := q.recencyText(); text != "" {
 		out.Plan += ", " + text

@@ -91,7 +91,7 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 		Chunk: int32(row.Ordinal), Text: row.Text, Score: h.Score, Headings: row.Headings,
 		Start: int64(row.Start), End: int64(row.End), Page: int32(row.Page), Language: row.Language,
 		MediaType: d.Live.MediaType, Metadata: d.Metadata, SourceUrl: d.Link(), Origin: d.Origin, TypedMetadata: wire.TypedMetadataProto(d.Metadata, d.Types),
-		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector},
+		Parts: &granaryv1.ScoreParts{Bm25: h.Parts.BM25, Keyword: h.Parts.Keyword, Vector: h.Parts.Cosine, HasVector: h.Parts.HasVector, Document: h.Parts.Document},
 	}
 	if out.DocumentTime = wire.Timestamp(q.dateOf(d)); h.Parts.Boost > 0 {
 		out.Parts.Recency = new(h.Parts.Boost)

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/profile"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -55,7 +56,10 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	q.detectLanguage()
 	c, err := q.view().Count(ctx, q.indexQuery(nil, nil))
 	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{Chunks: c.Chunks, Length: c.Length, Frequencies: c.Frequencies,
-		ExactDocuments: int32(c.ExactDocuments)}
+		ExactDocuments: int32(c.ExactDocuments), Documents: c.Profiles.Documents, ProfileWords: make(map[string]*nodev1.ProfileCounts)}
+	for word, n := range c.Profiles.Words {
+		out.Corpus.ProfileWords[word] = &nodev1.ProfileCounts{Total: n.Total, Inside: n.Inside, Span: n.Span, Longest: n.Longest}
+	}
 	return out, err
 }
 
@@ -67,9 +71,11 @@ func (q *Query) probe(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	}
 	out := &nodev1.SearchSurvey{Corpus: &nodev1.CorpusStatistics{}}
 	if q.config.Mode != settings.ModeVector {
-		if out.Corpus.BestScores, out.NoPhrase, err = q.view().BestScores(ctx, q.indexQuery(nil, nil)); err != nil {
+		var best search.Corpus
+		if best, out.NoPhrase, err = q.view().BestScores(ctx, q.indexQuery(nil, nil)); err != nil {
 			return nil, searchError(err)
 		}
+		out.Corpus.BestScores, out.Corpus.ProfileBest = best.BestScores, best.Profiles.Best
 	}
 	// If embedding is refused or fails, each search tries for itself and reports why.
 	if q.part.GetEmbed() && q.takeVectorOperation(ctx) == nil && q.embeds() {
@@ -101,7 +107,11 @@ func (q *Query) encodedEmbeddings(ctx context.Context) (out []*nodev1.QueryEmbed
 func (q *Query) addPart(sq *search.Query) {
 	if c := q.part.GetCorpus(); c != nil {
 		sq.Corpus = &search.Corpus{Chunks: c.GetChunks(), Length: c.GetLength(), Frequencies: c.GetFrequencies(), BestScores: c.GetBestScores(),
-			ExactDocuments: int(c.GetExactDocuments())}
+			ExactDocuments: int(c.GetExactDocuments()),
+			Profiles:       profile.Statistics{Documents: c.GetDocuments(), Words: make(map[string]profile.Counts), Best: c.GetProfileBest()}}
+		for word, n := range c.GetProfileWords() {
+			sq.Corpus.Profiles.Words[word] = profile.Counts{Total: n.GetTotal(), Inside: n.GetInside(), Span: n.GetSpan(), Longest: n.GetLongest()}
+		}
 	}
 	sq.TopN += len(q.part.GetSeen())
 	if revision := q.part.GetRevision(); revision != 0 && revision < q.revision && q.overlay == nil {

@@ -49,7 +49,7 @@ type Query struct {
 	stateHash                    string
 	stale                        bool
 	pending                      *granaryv1.DocumentsOnTheWay
-	interim                      int
+	interim                      Interim
 	results                      *cache.Group
 	texts                        textSession
 	log                          *searchlog.Recorder

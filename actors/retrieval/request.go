@@ -77,7 +77,7 @@ type Target struct {
 	Stale          bool   // ownership could not be verified, and the request allows that
 
 	Pending *granaryv1.DocumentsOnTheWay // documents that are not fully indexed yet
-	Interim int                          // documents with interim vectors
+	Interim Interim                      // documents with interim vectors
 	Notice  string                       // shown unless the search is by keywords only
 
 	Results *cache.Group        // cached results of this state; nil: none
@@ -98,7 +98,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 	}
 	q.useIndex(t.Index, t.Engine)
 	if q.scopeFilter, q.endUser, q.user = r.scopeFilter, r.endUser, r.user; q.scopeFilter != "" {
-		q.pending, q.interim = nil, 0 // they count documents that the filter hides
+		q.pending, q.interim = nil, Interim{} // they count documents that the filter hides
 	}
 	if q.config.Mode != settings.ModeKeyword {
 		q.message = t.Notice

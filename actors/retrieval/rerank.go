@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/profile"
 )
 
 // Reranker scores the relevance of texts to a query, from 0 to 1.
@@ -78,7 +79,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 	for i := range found {
 		found[i].Score *= (1 - weight) / cmp.Or(found[i].Parts.Boost, 1)
 		if i < len(scores) {
-			found[i].Score += weight * scores[i]
+			found[i].Score += weight * profile.Lift(scores[i], found[i].Parts.Document) // a reranker sees only the chunk
 		}
 	}
 	promoteSoleMatch(found)

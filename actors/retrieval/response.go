@@ -3,11 +3,19 @@ package retrieval
 import (
 	"cmp"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
+
+// Interim describes the documents that a local model has yet to embed.
+type Interim struct {
+	Documents int32
+	TimeLeft  *durationpb.Duration // nil: unknown
+}
 
 // buildResponse assembles the response.
 func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granaryv1.SearchResponse {
@@ -16,7 +24,7 @@ func (q *Query) buildResponse(res search.Result, hits []*granaryv1.Hit) *granary
 	}
 	method, message := q.fallbackStatus()
 	out := &granaryv1.SearchResponse{Hits: hits, Revision: int64(res.Revision), FallbackUsed: method, Message: message, Stale: q.stale,
-		Applied: q.appliedConfig(), OnTheWay: q.pending, InterimCount: int32(q.interim), CurrentRevision: q.currentRevision,
+		Applied: q.appliedConfig(), OnTheWay: q.pending, InterimCount: q.interim.Documents, InterimTimeLeft: q.interim.TimeLeft, CurrentRevision: q.currentRevision,
 		Doubtful: res.LowConfidence && len(hits) > 0}
 	ReportCorrections(out, q.request.GetQuery(), q.corrections)
 	return out

@@ -52,8 +52,8 @@ func (q *Query) cacheKey() []string {
 	if err != nil {
 		return nil
 	}
-	if q.interim > 0 {
-		pending = strconv.AppendInt(pending, int64(q.interim), 10)
+	if q.interim.Documents > 0 {
+		pending = fmt.Append(pending, q.interim.Documents, q.interim.TimeLeft.GetSeconds())
 	}
 	return []string{q.access.cacheKey() + string(request), string(pending), strconv.FormatInt(q.configVersion, 10), strconv.FormatInt(q.tenantVersion, 10)}
 }

@@ -23,13 +23,13 @@ type visibleList struct {
 // postingsOf returns the posting list to score for term i, and the number of chunks that contain the term. In a
 // restricted view the number covers only visible chunks.
 func (s *segView) postingsOf(i int) (l wordList, count int) {
-	l = wordList{list: s.seg.terms.list(i), term: i}
+	l = wordList{list: s.seg.terms.list(i), term: i, whole: true}
 	if s.mask == nil {
 		return l, postingCount(l.list)
 	}
 	visible := s.mask.visiblePostings(s.seg, i)
 	if visible.list != nil {
-		l.list, l.skips = visible.list, []skip{} // those of the whole list do not apply
+		l.list, l.whole, l.skips = visible.list, false, []skip{} // those of the whole list do not apply
 	}
 	return l, visible.count
 }

@@ -10,15 +10,15 @@ import (
 	"granary.dev/granary/internal/search/suggest"
 )
 
-// browseIndex holds what facets and suggestions need of a segment. Each part is built on first
-// use, so an index that serves only searches pays nothing.
+// browseIndex holds what is derived from the documents of a segment. Each part is built on first use.
 type browseIndex struct {
 	columns      derived[columns]
 	dictionaries [suggestionKinds]derived[*suggest.Dictionary]
+	profiles     profileIndex
 }
 
 func (b *browseIndex) bytes() int64 {
-	n := b.columns.bytes.Load()
+	n := b.columns.bytes.Load() + b.profiles.bytes.Load()
 	for i := range b.dictionaries {
 		n += b.dictionaries[i].bytes.Load()
 	}

@@ -4,38 +4,85 @@ import (
 	"slices"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/analysis"
 )
 
-// These are the confidence thresholds. All but a few percent of the chunks that answer a query
-// reach them. confidentSum applies to the sum of the keyword score and the built-in model's
-// cosine. The others apply to each score where the other is uninformative. docs/benchmarks.md
-// gives the error rates.
+// confidence holds the thresholds of one model, which all but a few percent of the answered queries reach.
+// docs/relevance.md says on which data they were chosen, and gives the error rates.
+type confidence struct {
+	hybrid   float64 // of the similarity plus half the coverage
+	foreign  float64 // of the similarity, for a query in another language, which matches no keywords
+	semantic float64 // of the similarity, in vector mode
+}
+
+// confidenceOf returns the thresholds for a space, and false if its cosines say little about meaning.
+func confidenceOf(space pipeline.Space) (confidence, bool) {
+	if space == pipeline.SpaceLocal {
+		return confidence{hybrid: 0.53, foreign: 0.42, semantic: 0.42}, true
+	}
+	return confidence{hybrid: 0.43, foreign: 0.35, semantic: 0.26}, space == pipeline.SpaceModel
+}
+
 const (
-	confidentSum     = 0.42
-	confidentKeyword = 0.15
-	confidentCosine  = 0.26
+	confidentKeyword = 0.15 // of the keyword score, for a chunk without a useful vector
+	coveringHits     = 3    // whose coverage counts
 )
 
-// isLowConfidence reports whether no candidate seems to answer the query. It returns false for
-// an embedding service, whose cosines have an unknown scale.
-func (r *searchRun) isLowConfidence() bool {
-	if r.result.Plan.Mode != ModeKeyword && !r.query.Calibrated {
+// isLowConfidence reports whether no candidate seems to answer the query. best are the first candidates by score.
+// For an embedding service, whose cosines have an unknown scale, only corrections cause low confidence.
+func (r *searchRun) isLowConfidence(best []*candidate) bool {
+	mode := r.result.Plan.Mode
+	if len(best) > 0 && r.restsOnCorrection(best[0].chunk) {
+		return true
+	}
+	if mode != ModeKeyword && !r.query.Calibrated {
 		return false
 	}
-	// A query in another language matches no keywords, even in a chunk that answers it.
-	foreign := r.query.Language == "" || !slices.Contains(r.view.languages, r.query.Language) || r.result.Plan.Mode == ModeVector
-	return !slices.ContainsFunc(r.found, func(c candidate) bool {
-		if r.restsOnCorrection(c.chunk) {
-			return false
+	foreign, coverage := r.query.Language == "" || !slices.Contains(r.view.languages, r.query.Language), 0.0
+	suffices := func(c candidate) bool {
+		least, ok := confidenceOf(c.near.space)
+		switch similarity := r.similarity(&c); {
+		case !ok || !c.embedded:
+			ok = r.keywordScore(&c) >= confidentKeyword
+		case mode == ModeVector:
+			ok = similarity >= least.semantic
+		default:
+			ok = similarity+coverage/2 >= least.hybrid || foreign && similarity >= least.foreign
 		}
-		words := r.keywordScore(&c)
-		if c.embedded && c.near.space == pipeline.SpaceLocal {
-			return r.isConfidentLocal(&c, foreign)
+		return ok && !r.restsOnCorrection(c.chunk)
+	}
+	for i := 0; !slices.ContainsFunc(r.found, suffices); i++ { // most searches need no coverage
+		if mode != ModeHybrid || i == min(len(best), coveringHits) {
+			return true
 		}
-		if !c.embedded || c.near.space != pipeline.SpaceModel {
-			return words >= confidentKeyword
-		}
-		cosine := clampCosine(c.near.cosine)
-		return words+cosine >= confidentSum || foreign && cosine >= confidentCosine
+		coverage = max(coverage, r.coverage(best[i]))
+	}
+	return false
+}
+
+// typedWords returns the words that coverage refers to. Their weights must still be plain IDFs.
+func typedWords(terms []wordTerm) []wordTerm {
+	return slices.DeleteFunc(slices.Clone(terms), func(t wordTerm) bool {
+		return t.Derived != analysis.DerivedCorrection && t.Derived != analysis.DerivedPiece && (t.Whole || t.Derived != 0)
 	})
+}
+
+// coverage returns the share of the query that a chunk matches, by IDF. Unlike the keyword score of a long query,
+// it counts the words that no document has, which are the best sign of another topic.
+func (r *searchRun) coverage(c *candidate) float64 {
+	var all, known, matched float64
+	seg, d := r.view.segmentAt(c.chunk), r.result.matches.of(c.chunk)
+	for i := range r.typed {
+		t := &r.typed[i]
+		if all += t.idf; t.df > 0 {
+			known += t.idf
+		}
+		if d.isIdentifiedBy(t.Word) || r.contains(t, seg, c.chunk-r.view.segs[seg].base) {
+			matched += t.idf
+		}
+	}
+	if all == 0 {
+		return r.keywordScore(c)
+	}
+	return max(matched, known*r.keywordScore(c)) / all // no chunk has most words of a pasted email
 }

@@ -22,6 +22,8 @@ func TestAnAnswerSaysWhenNothingSeemsToAnswer_C5(t *testing.T) {
 		{"few words and another meaning", search.Query{Text: "what is the capital of Australia in winter", Language: "en", Vectors: far}, true},
 		{"another language, near in meaning", search.Query{Text: "Elternzeit", Language: "de", Vectors: meaning}, false},
 		{"another language, far in meaning", search.Query{Text: "Elternzeit", Language: "de", Vectors: far}, true},
+		{"a long question that shares one word", search.Query{Language: "en", Vectors: far,
+			Text: "soup kangaroo platypus emu koala wombat dingo quokka wallaby possum echidna numbat bilby galah"}, true},
 		{"by words alone", search.Query{Text: "parental leave", Mode: search.ModeKeyword}, false},
 		{"one of many words", search.Query{Text: "months kangaroo platypus emu koala wombat dingo quokka", Mode: search.ModeKeyword}, true},
 		{"by meaning alone", search.Query{Text: "parental leave", Mode: search.ModeVector, Vectors: meaning}, false},

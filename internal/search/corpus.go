@@ -3,6 +3,8 @@ package search
 import (
 	"context"
 	"slices"
+
+	"granary.dev/granary/internal/search/profile"
 )
 
 // Corpus holds the statistics that scores depend on. Indexes that are searched with the sum of their
@@ -14,6 +16,7 @@ type Corpus struct {
 	BestScores  []float64        // BM25 of the best documents, highest first; they decide the keyword weight
 
 	ExactDocuments int // with the exact word of a one-word query; a view counts up to two
+	Profiles       profile.Statistics
 }
 
 // Count returns the view's statistics for the words of q, without BestScores. Its errors are
@@ -31,22 +34,23 @@ func (v *View) Count(ctx context.Context, q Query) (Corpus, error) {
 	for _, t := range terms {
 		out.Frequencies[t.Word] = int64(t.df)
 	}
+	out.Profiles = v.profileStatistics(terms)
 	r.terms, _ = weighTerms(terms)
 	r.findSoleMatch()
 	out.ExactDocuments = r.sole.documents
 	return out, nil
 }
 
-// BestScores returns the view's [Corpus.BestScores] for q, and whether no chunk has its quoted phrases.
+// BestScores returns the view's [Corpus.BestScores] and best profile scores for q, and whether no chunk has its quoted phrases.
 // Its errors are those of [View.Search].
-func (v *View) BestScores(ctx context.Context, q Query) (best []float64, noPhrase bool, err error) {
+func (v *View) BestScores(ctx context.Context, q Query) (best Corpus, noPhrase bool, err error) {
 	q.Mode, q.Vectors = ModeHybrid, nil
 	if q, err = q.complete(); err != nil {
-		return nil, false, err
+		return best, false, err
 	}
 	r := searchRun{view: v, query: q, probing: true}
 	err = r.execute(ctx)
-	return r.best, r.result.Plan.NoPhrase, err
+	return Corpus{BestScores: r.best, Profiles: profile.Statistics{Best: r.result.matches.best}}, r.result.Plan.NoPhrase, err
 }
 
 // useCorpus replaces the view's frequencies of the query words with those of [Query.Corpus].

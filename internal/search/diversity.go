@@ -65,8 +65,16 @@ func (r *Result) Diversify(hits []Hit, diversity float64) {
 // Similarity returns how similar two hits of this result are, 0..1. They must be of one document.
 func (r *Result) Similarity(a, b *Hit) float64 { return r.similarity(a.chunk, b.chunk) }
 
-// similarity returns how similar two chunks of one document are, 0..1.
+// similarity returns how similar two chunks of one document are, 0..1. It is lower in a document that the
+// query names, where demoted chunks would make way for those of documents that were not asked for.
 func (r *Result) similarity(a, b uint32) float64 {
+	if d := r.matches.of(a); d != nil {
+		return (1 - d.lift) * r.vectorSimilarity(a, b)
+	}
+	return r.vectorSimilarity(a, b)
+}
+
+func (r *Result) vectorSimilarity(a, b uint32) float64 {
 	s := r.view.segmentOf(a)
 	for i := range s.seg.vectors {
 		if cosine, ok := s.seg.vectors[i].cosineBetween(a-s.base, b-s.base); ok {

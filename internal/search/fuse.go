@@ -10,7 +10,7 @@ func (r *searchRun) keywordScore(c *candidate) float64 {
 	if r.bound == 0 {
 		return 0
 	}
-	return min(1, c.bm25/r.bound)
+	return min(1, (c.bm25+c.implied)/r.bound)
 }
 
 // fuse scores every candidate, and drops those that the search mode excludes.

@@ -28,6 +28,7 @@ type wordList struct {
 	seg   int
 	list  []byte
 	share float32 // of the word's weight
+	whole bool    // list is the term's list in the dictionary
 	term  int     // index in the segment's dictionary
 	skips []skip  // set by the first lookup of a chunk
 }
@@ -157,7 +158,13 @@ func (r *searchRun) prepareTerms(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.terms, r.bound = weighTerms(r.useCorpus(terms))
+	r.result.matches = r.matchDocuments(terms)
+	terms = r.useCorpus(terms)
+	if r.query.Mode == ModeHybrid && r.query.Calibrated {
+		r.typed = typedWords(terms)
+	}
+	r.result.matches.discountIdentifiers(terms)
+	r.terms, r.bound = weighTerms(terms)
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {
 		r.result.Weights[r.terms[i].Word] = r.terms[i].idf

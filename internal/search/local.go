@@ -115,19 +115,6 @@ func (r *searchRun) bestDocuments() (best [5]float64) {
 	return best
 }
 
-// These are the confidence thresholds of a local model. docs/benchmarks.md gives the error rates.
-const (
-	confidentLocalSum        = 0.47 // of the similarity and a quarter of the keyword score
-	confidentLocalSimilarity = 0.42 // for a query in another language
-	confidentLocalKeyword    = 0.45 // of a chunk that has all the words, such as a code
-)
-
-// isConfidentLocal reports whether a candidate with a local model's vector may answer the query.
-func (r *searchRun) isConfidentLocal(c *candidate, foreign bool) bool {
-	similarity, words := r.similarity(c), r.keywordScore(c)
-	return similarity+words/4 >= confidentLocalSum || foreign && similarity >= confidentLocalSimilarity || words >= confidentLocalKeyword
-}
-
 // squashMargin is the distance from 0 and from 1 at which [squash] starts to bend.
 const squashMargin = 0.05
 

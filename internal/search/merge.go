@@ -21,6 +21,7 @@ func mergeSegments(segs []segView, reserved *reservation, stop func() bool) (out
 	if !m.mergeTerms(stop) || !m.mergeVectors(stop) {
 		return nil, m.moved
 	}
+	m.out.indexLabels()
 	m.out.measure()
 	return m.out, m.moved
 }

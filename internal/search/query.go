@@ -134,6 +134,7 @@ type Result struct {
 	Weights       map[string]float64  // of the query words, for [Result.Highlighter]
 	Expansions    map[string][]string // further index terms that each query word matched, for [Result.Highlighter]
 	Plan          Plan
+	matches       documentMatches
 	scale         pipeline.CosineScale // of the local model, if there is one
 	view          *View                // the view that was searched
 	words         []analysis.QueryTerm // the analysed query
@@ -162,6 +163,7 @@ type Parts struct {
 	Space     pipeline.Space // space of the best window
 	Window    int            // index of the best window in the chunk
 	Boost     float64        `json:",omitempty"` // factor from [Query.Boost]; 0: none
+	Document  float64        `json:",omitempty"` // the lift of a document that the query names, 0..1; see package profile
 }
 
 // The reasons why a search could not use the requested mode.
@@ -196,7 +198,8 @@ type Plan struct {
 
 	AnalyzeTime, FilterTime, KeywordTime, VectorTime, FuseTime time.Duration
 
-	Terms []TermPlan // with Query.Explain
+	Terms       []TermPlan // with Query.Explain
+	Identifiers []string   // the query words that name documents, with Query.Explain
 }
 
 // TermPlan is one word of the query in a [Plan].

@@ -123,15 +123,21 @@ func (r *searchRun) rowLists(seg int) []rowList {
 	return lists
 }
 
-// contains reports whether a chunk of a segment, or the name of its document, matches a word.
-func (r *searchRun) contains(t *wordTerm, seg int, chunk uint32) bool {
-	s := r.view.segs[seg].seg
+// hasInText reports whether the text, headings or title of a chunk of the view match a word.
+func (v *View) hasInText(t *wordTerm, chunk uint32) bool {
+	seg := v.segmentAt(chunk)
 	for i := range t.lists {
-		if l := &t.lists[i]; l.seg == seg && l.frequency(&s.terms, chunk) > 0 {
+		if l := &t.lists[i]; l.seg == seg && l.frequency(&v.segs[seg].seg.terms, chunk-v.segs[seg].base) > 0 {
 			return true
 		}
 	}
-	return slices.ContainsFunc(t.named, func(n namedDoc) bool {
+	return false
+}
+
+// contains reports whether a chunk of a segment, or the name of its document, matches a word.
+func (r *searchRun) contains(t *wordTerm, seg int, chunk uint32) bool {
+	s := r.view.segs[seg].seg
+	return r.view.hasInText(t, r.view.segs[seg].base+chunk) || slices.ContainsFunc(t.named, func(n namedDoc) bool {
 		return n.seg == seg && s.docStart[n.doc] <= chunk && chunk < s.docStart[n.doc+1]
 	})
 }

@@ -36,6 +36,7 @@ type searchRun struct {
 
 	allowed  []bitmap // per segment; nil: all chunks
 	terms    []wordTerm
+	typed    []wordTerm // see [typedWords]
 	bound    float64
 	words    *wordScores
 	scan     *scan               // nil: no vector search, or an external one
@@ -57,6 +58,8 @@ type searchRun struct {
 type candidate struct {
 	chunk      uint32
 	bm25       float64
+	implied    float64 // added to bm25 for the words that name its document
+	lift       float64 // see [Parts.Document]
 	near       neighbor
 	embedded   bool // near is real, not an estimate
 	score      float64
@@ -112,6 +115,9 @@ func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
 	step(&plan.VectorTime)
 	found, near, err := r.addOtherDocuments(ctx, words, near)
 	if err == nil {
+		found, near, err = r.addMatchedDocuments(ctx, found, near)
+	}
+	if err == nil {
 		found, near, err = r.refillCandidates(ctx, found, near)
 	}
 	if err == nil {
@@ -135,15 +141,15 @@ func (r *searchRun) rank() {
 		r.best = best[:]
 		return
 	}
-	r.result.LowConfidence = r.isLowConfidence()
+	r.markMatchedDocuments()
 	r.applyRescoringModel()
 	r.fuse()
+	r.liftMatchedDocuments()
 	r.promoteExactMatches()
 	r.boost()
-	r.buildHits()
-	if hits := r.result.Hits; len(hits) > 0 && r.restsOnCorrection(hits[0].chunk) {
-		r.result.LowConfidence = true
-	}
+	order := r.topCandidates()
+	r.result.LowConfidence = r.isLowConfidence(order)
+	r.buildHits(order)
 }
 
 // searchKeywords returns the keyword candidates.
@@ -362,7 +368,7 @@ func (r *searchRun) sortCandidates() []*candidate {
 // of the TopN-th document. It does not sort the rest, because breaking ties requires looking up
 // documents.
 func (r *searchRun) topCandidates() []*candidate {
-	for n := 2 * r.query.TopN; n < len(r.found); n *= 2 {
+	for n := max(2*r.query.TopN, coveringHits); n < len(r.found); n *= 2 {
 		top := newScoreHeap(n, 0)
 		for i := range r.found {
 			top.offer(float32(r.found[i].score))
@@ -385,9 +391,9 @@ func (r *searchRun) topCandidates() []*candidate {
 	return r.sortCandidates()
 }
 
-// buildHits turns the best candidates into hits.
-func (r *searchRun) buildHits() {
-	order := r.limitPerDocument(r.topCandidates())
+// buildHits turns the best of the sorted candidates into hits.
+func (r *searchRun) buildHits(order []*candidate) {
+	order = r.limitPerDocument(order)
 	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
 		order = order[:low]
 	}
@@ -403,7 +409,7 @@ func (r *searchRun) buildHits() {
 			chunk: c.chunk, Ordinal: c.ordinal, Page: c.page, Score: c.score, SoleMatch: c.sole,
 			Parts: Parts{
 				BM25: c.bm25, Keyword: r.keywordScore(c), Cosine: float64(c.near.cosine),
-				HasVector: c.embedded, Space: c.near.space, Window: c.near.window, Boost: r.boosts[c.doc.id],
+				HasVector: c.embedded, Space: c.near.space, Window: c.near.window, Boost: r.boosts[c.doc.id], Document: c.lift,
 			},
 		})
 	}
@@ -420,6 +426,9 @@ func (r *searchRun) explain() {
 			plan.Forms = append(plan.Forms, f.Term)
 		}
 		r.result.Plan.Terms = append(r.result.Plan.Terms, plan)
+	}
+	for _, id := range r.result.matches.identifiers {
+		r.result.Plan.Identifiers = append(r.result.Plan.Identifiers, id.word)
 	}
 }
 

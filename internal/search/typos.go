@@ -88,9 +88,9 @@ func (r *searchRun) checkWords(ctx context.Context, text string, suspects []anal
 }
 
 // put adds an entry to a map, which it makes if needed.
-func put[V any](m *map[string]V, key string, value V) {
+func put[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
-		*m = make(map[string]V)
+		*m = make(map[K]V)
 	}
 	(*m)[key] = value
 }
@@ -100,7 +100,7 @@ func lowerCase(word string) string { return string(analysis.Normalize(nil, word)
 // proposeFor returns the correction of a word that no visible document spells that way, unless one matches it anyway.
 func (r *searchRun) proposeFor(ctx context.Context, word string) (proposal string, known bool, err error) {
 	t := &r.view.lookUp([]analysis.QueryTerm{r.plainTerm(analysis.QueryTerm{Word: word})})[0]
-	if r.isKnown(t) {
+	if r.isKnown(t) || r.isLabel(t) {
 		return "", true, nil
 	}
 	alternatives, err := r.verifyPhrases(ctx, r.alternativesOf(t, nil))

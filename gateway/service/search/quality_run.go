@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/service"
@@ -29,7 +30,7 @@ func (s qualities) CreateTestRun(ctx context.Context, req *v1.CreateTestRunReque
 		return nil, err
 	}
 	run, err := s.recordRun(ctx, req, testRunOf(set, trials))
-	return &v1.CreateTestRunResponse{Run: run}, err
+	return &v1.CreateTestRunResponse{Run: run, InterimCount: trials[0].interim, InterimTimeLeft: trials[0].interimTimeLeft}, err
 }
 
 // testSet returns a knowledge base's test questions, or the given ones in their place.
@@ -58,6 +59,9 @@ type trial struct {
 	fallback  bool
 	unsettled bool
 	answer    *kb.AnswerScore // nil unless the question was answered
+
+	interim         int32
+	interimTimeLeft *durationpb.Duration
 }
 
 // tryAll searches for all questions, and gives up with the first error.
@@ -105,7 +109,7 @@ func trialOf(q *v1.TestQuestion, found *v1.SearchResponse) trial {
 		hits[i] = quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()}
 	}
 	return trial{rank: quality.Rank(expectationOf(q), hits), applied: found.GetApplied(), fallback: found.GetFallbackUsed() != "",
-		unsettled: found.GetOnTheWay() != nil || found.GetInterimCount() > 0}
+		unsettled: found.GetOnTheWay() != nil || found.GetInterimCount() > 0, interim: found.GetInterimCount(), interimTimeLeft: found.GetInterimTimeLeft()}
 }
 
 func testRunOf(set *v1.ListTestQuestionsResponse, trials []trial) *v1.TestRun {

@@ -42,3 +42,6 @@ func monthNamed(word string, withDay bool) int {
 	}
 	return found
 }
+
+// MonthNamed returns the number of the month that a word names, in one of 13 languages, or 0.
+func MonthNamed(word string) int { return monthNamed(word, false) }

@@ -27,22 +27,21 @@ func servingGeneration(res *granaryv1.GetKnowledgeBaseResponse) *granaryv1.Gener
 // noteInterimVectors says so if the ranking of a knowledge base is not final.
 func noteInterimVectors(ctx context.Context, s *cmdutil.Session, out *output.Printer, kb string) {
 	res, _ := s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb}) // the documents were added even if this fails
-	if n := servingGeneration(res).GetInterimCount(); n > 0 {
-		out.Notef("note: the ranking is not final: the local model has yet to embed %s; --wait-final waits for it", output.Plural(int(n), "document"))
+	if serving := servingGeneration(res); serving.GetInterimCount() > 0 {
+		out.Notef("note: %s; --wait-final waits for it", interimProgress(serving))
 	}
 }
 
 // awaitFinalVectors waits until no document has interim vectors, and reports the progress.
 func awaitFinalVectors(ctx context.Context, s *cmdutil.Session, out *output.Printer, kb string) error {
-	began, first, told := time.Now(), int64(0), ""
+	told := ""
 	for pause := minInterimPoll; ; pause = min(pause*3/2, maxInterimPoll) {
 		res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 		serving := servingGeneration(res)
 		if err != nil || serving.GetInterimCount() == 0 {
 			return err
 		}
-		first = max(first, serving.GetInterimCount())
-		if text := interimProgress(serving, first, time.Since(began)); text != told {
+		if text := interimProgress(serving); text != told {
 			out.Notef("%s", text)
 			told = text
 		}
@@ -52,15 +51,11 @@ func awaitFinalVectors(ctx context.Context, s *cmdutil.Session, out *output.Prin
 	}
 }
 
-// interimProgress describes the remaining work. first is the number of documents that waited some time ago.
-func interimProgress(serving *granaryv1.Generation, first int64, since time.Duration) string {
-	left := serving.GetInterimCount()
-	text := "the local model has yet to embed " + output.Plural(int(left), "document")
-	switch {
-	case serving.GetWaitReason() != "":
-		return text + ", waiting: " + output.WaitText(serving.GetWaitReason(), nil)
-	case left < first:
-		return text + ", about " + (since / time.Duration(first-left) * time.Duration(left)).Round(time.Second).String() + " left"
+// interimProgress describes the remaining work.
+func interimProgress(serving *granaryv1.Generation) string {
+	text := output.InterimText(serving.GetInterimCount(), serving.GetInterimTimeLeft())
+	if serving.GetWaitReason() != "" {
+		text += ", waiting: " + output.WaitText(serving.GetWaitReason(), nil)
 	}
 	return text
 }

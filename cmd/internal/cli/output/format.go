@@ -108,3 +108,12 @@ func Plural(n int, what string) string {
 	}
 	return fmt.Sprintf("%d %s", n, what)
 }
+
+// InterimText says that the ranking is not final. left may be nil.
+func InterimText[N int32 | int64](documents N, left *durationpb.Duration) string {
+	text := "the ranking is not final: the local model has yet to embed " + Plural(int(documents), "document")
+	if left != nil {
+		text += ", about " + ShortDuration(left) + " left"
+	}
+	return text
+}

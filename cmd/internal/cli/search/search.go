@@ -80,7 +80,7 @@ func printResults(o *output.Printer, res *granaryv1.SearchResponse) {
 		o.Notef("note: documents are still being processed: %d not searchable yet, %d by keyword search only", w.GetNotFound(), w.GetFoundByWords())
 	}
 	if n := res.GetInterimCount(); n > 0 {
-		o.Notef("note: the ranking is not final: the local model has yet to embed %s", output.Plural(int(n), "document"))
+		o.Notef("note: %s", output.InterimText(n, res.GetInterimTimeLeft()))
 	}
 	if res.GetDoubtful() {
 		o.Notef("note: low confidence: these are the closest matches, but none appears to answer the query")
@@ -206,6 +206,9 @@ func partsText(p *granaryv1.ScoreParts) string {
 		text += fmt.Sprintf(" vector=%.3f", p.GetVector())
 	} else {
 		text += " vector=none"
+	}
+	if p.GetDocument() != 0 {
+		text += fmt.Sprintf(" document=%.3f", p.GetDocument())
 	}
 	if p.GetRecency() != 0 {
 		text += fmt.Sprintf(" recency=%.3f", p.GetRecency())

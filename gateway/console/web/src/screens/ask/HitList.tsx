@@ -41,6 +41,7 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
             <Text size="xs" c="dimmed">
               <b>Score {hit.score.toFixed(3)}</b> · keyword {hit.parts?.keyword.toFixed(2)} (BM25{" "}
               {hit.parts?.bm25.toFixed(1)}){hit.parts?.hasVector && ` · semantic ${hit.parts.vector.toFixed(2)}`}
+              {!!hit.parts?.document && ` · document ${hit.parts.document.toFixed(2)}`}
               {hit.parts?.recency !== undefined && ` · recency ×${hit.parts.recency.toFixed(2)}`}
               {hit.parts?.weight !== undefined && ` · weight ×${hit.parts.weight.toFixed(2)}`}
               {hit.documentTime && ` · dated ${timestampDate(hit.documentTime).toISOString().slice(0, 10)}`}

@@ -80,7 +80,7 @@ function Cautions({ run, other }: { run: TestRun; other?: TestRun }): ReactNode 
   const cautions = [
     run.fallbackCount &&
       `A fallback search method was used for ${count(run.fallbackCount, "question")}: the rate limit for vector operations was reached, or a dependency was unavailable.`,
-    run.unsettled && "The knowledge base changed during this run.",
+    run.unsettled && "The ranking was not final: documents were changing or still being embedded.",
     other && other.questionsHash !== run.questionsHash && "The test questions changed between these runs.",
   ].filter(Boolean);
   return cautions.length > 0 && <Alert color="yellow">{cautions.join(" ")}</Alert>;

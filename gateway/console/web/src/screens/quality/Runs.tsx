@@ -123,7 +123,7 @@ function RunTable({ kb, runs }: { kb: string; runs: NamedRun[] }): ReactNode {
       <Group gap={4}>
         {run.questionsHash !== runs[0]?.questionsHash && <Badge color="gray">different questions</Badge>}
         {run.fallbackCount > 0 && <Badge color="yellow">fallback used</Badge>}
-        {run.unsettled && <Badge color="yellow">content changed</Badge>}
+        {run.unsettled && <Badge color="yellow">not final</Badge>}
       </Group>
     </div>,
     String(run.revision),

@@ -1,0 +1,228 @@
+package search
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/profile"
+)
+
+// The profiles of documents are not stored. Names have their own index, the title and the opening text are in
+// the postings of a document's first chunks, and the words of dates and metadata (labels) are indexed in memory.
+
+const (
+	maxOpeningChunks = 3
+	maxLabelBytes    = 128     // a longer metadata value is prose
+	maxLabels        = 32      // of one document
+	labelBlock       = 1 << 14 // documents whose labels are indexed again if one of them changes
+)
+
+// profileIndex holds what a segment needs to find documents by their profiles.
+type profileIndex struct {
+	once     sync.Once
+	openings bitmap              // chunks; nil if no document has an opening
+	labels   []derived[[]uint64] // by block of documents: sorted keys as in [nameIndex]
+	bytes    atomic.Int64
+}
+
+func (s *Segment) profiles() *profileIndex {
+	p := &s.browse.profiles
+	p.once.Do(func() {
+		p.labels = make([]derived[[]uint64], (len(s.docs)+labelBlock-1)/labelBlock)
+		for doc := range s.docs {
+			if from, to := s.openingOf(uint32(doc)); from < to {
+				if p.openings == nil {
+					p.openings = newBitmap(s.Chunks())
+				}
+				p.openings.setRange(from, to)
+			}
+		}
+		p.bytes.Add(8 * int64(len(p.openings)))
+	})
+	return p
+}
+
+// openingOf returns the first chunks of a document, at most a third of them.
+func (s *Segment) openingOf(doc uint32) (from, to uint32) {
+	return s.docStart[doc], s.docStart[doc] + uint32(min(maxOpeningChunks, s.chunksOf(doc)/3))
+}
+
+func (s *Segment) chunksOf(doc uint32) int { return int(s.docStart[doc+1] - s.docStart[doc]) }
+
+// opening is a document whose opening has a term, and the number of all its chunks with that term.
+type opening struct{ doc, chunks uint32 }
+
+// openingsIn returns the documents whose openings are in a posting list; some may be dead. It stops after one more
+// than [profile.MaxDocuments].
+func (s *segView) openingsIn(l *wordList) []opening {
+	if s.seg.profiles().openings == nil {
+		return nil
+	}
+	found := s.seg.cachedOpenings(l)
+	if len(found) > profile.MaxDocuments && slices.ContainsFunc(found, func(o opening) bool { return s.deadDocs.has(o.doc) }) {
+		return s.seg.readOpenings(l.list, s.deadDocs) // hidden documents must not count towards the limit (INV17)
+	}
+	return found
+}
+
+func (s *Segment) cachedOpenings(l *wordList) []opening {
+	if !l.whole || postingCount(l.list) < minCachedPostings {
+		return s.readOpenings(l.list, nil)
+	}
+	if known, ok := s.terms.cache.openings.Load(l.term); ok {
+		return known.([]opening)
+	}
+	found := s.readOpenings(l.list, nil)
+	s.terms.cache.openings.Store(l.term, found)
+	s.profiles().bytes.Add(visibleListBytes + 8*int64(cap(found)))
+	return found
+}
+
+func (s *Segment) readOpenings(list []byte, dead bitmap) (found []opening) {
+	openings, end := s.profiles().openings, uint32(0)
+	for p := readPostings(list); len(found) <= profile.MaxDocuments && p.next(); {
+		if chunk := uint32(p.chunk); chunk < end {
+			found[len(found)-1].chunks++
+		} else if openings.has(chunk) {
+			if doc := s.docOf(chunk); !dead.has(doc) {
+				found, end = append(found, opening{doc, 1}), s.docStart[doc+1]
+			}
+		}
+	}
+	return found
+}
+
+// countFromOpening returns how many chunks of a document are in a posting list, or 0 if its opening is not.
+func (s *Segment) countFromOpening(l *wordList, doc uint32) (n int) {
+	from, end := s.openingOf(doc)
+	if from == end {
+		return 0
+	}
+	for p := l.seek(&s.terms, from); p.next() && p.chunk < int64(end); {
+		if p.chunk >= int64(from) {
+			n, end = n+1, s.docStart[doc+1]
+		}
+	}
+	return n
+}
+
+// labeled yields the live documents that have one of the labels, which are keys without a document.
+func (s *segView) labeled(labels []uint64) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for block := range s.seg.profiles().labels {
+			keys := s.seg.labelsOf(block)
+			for _, label := range labels {
+				for i, _ := slices.BinarySearch(keys, label); i < len(keys) && keys[i]>>docBits == label>>docBits; i++ {
+					if doc := uint32(keys[i] - label); !s.deadDocs.has(doc) && !yield(doc) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// hasLabel reports whether a document has one of the labels in its date, metadata or name.
+func (s *Segment) hasLabel(doc uint32, labels []uint64) bool {
+	keys := s.labelsOf(int(doc / labelBlock))
+	s.names.mu.RLock()
+	defer s.names.mu.RUnlock()
+	return slices.ContainsFunc(labels, func(label uint64) bool {
+		_, labeled := slices.BinarySearch(keys, label|uint64(doc))
+		_, named := slices.BinarySearch(s.names.keys, label|uint64(doc))
+		return labeled || named
+	})
+}
+
+func (s *Segment) labelsOf(block int) []uint64 {
+	p := s.profiles()
+	return p.labels[block].get(func() ([]uint64, int64) {
+		keys := s.buildLabels(block*labelBlock, min(len(s.docs), (block+1)*labelBlock))
+		size := 8 * int64(len(keys))
+		p.bytes.Add(size - p.labels[block].bytes.Load())
+		return keys, size
+	})
+}
+
+// indexLabels spares the first search of a large segment the wait.
+func (s *Segment) indexLabels() {
+	for block := range len(s.docs) / labelBlock {
+		s.labelsOf(block)
+	}
+}
+
+// buildLabels returns the sorted keys of the documents [from, to).
+func (s *Segment) buildLabels(from, to int) (keys []uint64) {
+	analyzed := make(map[[2]string][]uint64) // by language and value
+	for doc := from; doc < to; doc++ {
+		desc, language, first := s.descs[doc].Load(), s.docs[doc].language, len(keys)
+		keys = appendDateLabels(keys, desc.date)
+		for _, e := range desc.metadata {
+			// Small numbers, such as a priority, match the numbers of a query by accident.
+			if len(e.Value) > maxLabelBytes || e.Type == kb.ValueBoolean || len(e.Value) < 3 && isNumber(e.Value) {
+				continue
+			}
+			if e.Type == kb.ValueTime {
+				e.Value, _, _ = strings.Cut(e.Value, "-") // the year
+			}
+			labels, known := analyzed[[2]string{language, e.Value}]
+			if !known {
+				labels = appendNameKeys(nil, 0, e.Value, analysis.NewStemmer(language))
+				analyzed[[2]string{language, e.Value}] = labels
+			}
+			keys = append(keys, labels...)
+		}
+		keys = keys[:min(len(keys), first+maxLabels)]
+		for i := first; i < len(keys); i++ {
+			keys[i] |= uint64(doc)
+		}
+	}
+	return newNameIndex(keys).keys
+}
+
+// appendDateLabels appends 2025, 2025-03 and 2025-03-14.
+func appendDateLabels(keys []uint64, nanos int64) []uint64 {
+	if nanos == 0 {
+		return keys
+	}
+	day := time.Unix(0, nanos).UTC().Format(time.DateOnly)
+	return append(keys, nameKey(day[:len("2006")], 0), nameKey(day[:len("2006-01")], 0), nameKey(day, 0))
+}
+
+// appendLabels appends the labels that a query word matches. The name of a month needs one of the query's years.
+func (t *wordTerm) appendLabels(out []uint64, years []string) []uint64 {
+	for _, f := range t.Forms {
+		out = append(out, nameKey(f.Term, 0))
+	}
+	if len(years) == 0 {
+		return out
+	}
+	if month := kb.MonthNamed(t.Word); month > 0 {
+		for _, year := range years {
+			out = append(out, nameKey(fmt.Sprintf("%s-%02d", year, month), 0))
+		}
+	}
+	return out
+}
+
+func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" }
+
+// isLabel reports whether the metadata of an allowed document has a word.
+func (r *searchRun) isLabel(t *wordTerm) bool {
+	labels := t.appendLabels(nil, nil)
+	for seg := range r.view.segs {
+		for doc := range r.view.segs[seg].labeled(labels) {
+			if _, ok := r.firstAllowedOf(namedDoc{seg: seg, doc: doc}); ok {
+				return true
+			}
+		}
+	}
+	return false
+}
