@@ -37,7 +37,7 @@ type Server struct {
 
 // Start runs the binary on a free port of the loopback address and reads
 // from its welcome which one it got.
-func Start(ctx context.Context, binary, dir string) (*Server, error) {
+func Start(ctx context.Context, binary, dir string, flags ...string) (*Server, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
@@ -57,6 +57,7 @@ func Start(ctx context.Context, binary, dir string) (*Server, error) {
 	}
 	// Without the end of ctx: the server is always stopped in the orderly way.
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "serve", "--dev", "--data", dir, "--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdout, cmd.Stderr = in, log
 	err = cmd.Start()
 	_ = in.Close()

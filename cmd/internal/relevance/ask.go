@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path"
 	"slices"
-	"strconv"
 
 	"granary.dev/granary/cmd/internal/devserver"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -25,11 +23,23 @@ const (
 	byVectors
 	byHybrid
 	byScoreFusion // the peer: what a few lines of code make of the first two
+	withTypo      // hybrid, with one typo in each question
 	rankings
 )
 
 var modes = [...]granaryv1.SearchMode{
 	byWords: granaryv1.SearchMode_SEARCH_MODE_KEYWORD, byVectors: granaryv1.SearchMode_SEARCH_MODE_VECTOR, byHybrid: granaryv1.SearchMode_SEARCH_MODE_HYBRID,
+}
+
+func rankingTable() table {
+	return table{
+		head:    "questions | keyword | semantic | score fusion | hybrid | hybrid with a typo",
+		applies: func(s *set) bool { return len(s.questions) > 0 && !s.lookAlike },
+		row: func(ctx context.Context, c *devserver.Client, s *set) (string, error) {
+			m, err := ask(ctx, c, s)
+			return fmt.Sprintf("%d | %.3f | %.3f | %.3f | %.3f | %.3f", len(s.questions), m[byWords], m[byVectors], m[byScoreFusion], m[byHybrid], m[withTypo]), err
+		},
+	}
 }
 
 // ask gives the mean nDCG@10 of all questions for each ranking.
@@ -40,6 +50,9 @@ func ask(ctx context.Context, c *devserver.Client, s *set) (means [rankings]floa
 			if found[i], err = search(ctx, c, s, q.text, mode); err != nil {
 				return means, fmt.Errorf("ask %q: %w", q.text, err)
 			}
+		}
+		if found[withTypo], err = search(ctx, c, s, misspell(q.text), modes[byHybrid]); err != nil {
+			return means, fmt.Errorf("ask %q: %w", misspell(q.text), err)
 		}
 		found[byScoreFusion] = fuseScores(found[byWords], found[byVectors])
 		for i := range found {
@@ -89,11 +102,11 @@ func fuseScores(words, vectors []*granaryv1.Hit) []*granaryv1.Hit {
 // documentsOf gives the ids of the documents found, best first; the best hit of a document counts.
 func (s *set) documentsOf(hits []*granaryv1.Hit) (found []string, err error) {
 	for _, h := range hits {
-		at, err := strconv.Atoi(path.Base(h.GetDocument())[1:])
-		if err != nil || at >= len(s.documents) {
+		id := s.documentOf(h)
+		if id == "" {
 			return nil, fmt.Errorf("%s is not of this set; name another -data", h.GetDocument())
 		}
-		if id := s.documents[at].id; !slices.Contains(found, id) {
+		if !slices.Contains(found, id) {
 			found = append(found, id)
 		}
 	}
@@ -121,4 +134,19 @@ func gain(grades []float64) float64 {
 		sum += g / math.Log2(float64(i+2))
 	}
 	return sum
+}
+
+// asker searches one set. After an error it returns nil.
+type asker struct {
+	client    *devserver.Client
+	set       *set
+	retrieval *granaryv1.RetrievalConfig // nil: the default settings
+	err       error
+}
+
+func (a *asker) ask(ctx context.Context, query, filter string) (res *granaryv1.SearchResponse) {
+	if a.err == nil {
+		res, a.err = a.client.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: a.set.knowledgeBase(), Query: query, Filter: filter, Retrieval: a.retrieval})
+	}
+	return res
 }

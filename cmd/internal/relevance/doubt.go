@@ -3,61 +3,63 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"granary.dev/granary/cmd/internal/devserver"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// foreignQuestions is how many questions of each other set are asked.
-const foreignQuestions = 40
+const (
+	offTopicQuestions = 40 // of each other set
+	answeredWithin    = 3  // hits
+)
 
-// doubtRates are the shares of searches that report low confidence or find nothing.
+// doubtRates count the searches that report low confidence or find nothing.
 type doubtRates struct {
-	answerable float64 // the set's own questions
-	filtered   float64 // the same, without the documents that answer them
-	foreign    float64 // questions of the other sets; 0 if there are none
+	answered rate // the set's own questions whose answer is among the first hits
+	onTopic  rate // all its questions, without the documents that answer them
+	offTopic rate // questions of the sets on other topics
+}
+
+func doubtTable(all []*set) table {
+	return table{
+		head:    "answer in the first three hits | answering documents left out | off topic",
+		applies: func(s *set) bool { return len(s.questions) > 0 },
+		row: func(ctx context.Context, c *devserver.Client, s *set) (string, error) {
+			r, err := measureDoubt(ctx, c, s, all)
+			return fmt.Sprintf("%v | %v | %v", &r.answered, &r.onTopic, &r.offTopic), err
+		},
+	}
 }
 
 // measureDoubt asks questions that the set does and does not answer.
 func measureDoubt(ctx context.Context, c *devserver.Client, s *set, all []*set) (r doubtRates, err error) {
-	count := func(rate *float64, of int, text, filter string) {
-		if err != nil {
-			return
-		}
-		var res *granaryv1.SearchResponse
-		res, err = c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: s.knowledgeBase(), Query: text, Filter: filter})
-		if res.GetDoubtful() || len(res.GetHits()) == 0 {
-			*rate += 1 / float64(of)
-		}
-	}
+	a := asker{client: c, set: s}
 	for _, q := range s.questions {
-		count(&r.answerable, len(s.questions), q.text, "")
-		count(&r.filtered, len(s.questions), q.text, s.without(q))
+		if res := a.ask(ctx, q.text, ""); s.answers(q, res.GetHits()[:min(answeredWithin, len(res.GetHits()))]) {
+			r.answered.add(res.GetDoubtful())
+		}
+		r.onTopic.add(!isConfident(a.ask(ctx, q.text, "NOT "+s.answering(q))))
 	}
-	var foreign []question
 	for _, other := range all {
-		if other != s {
-			foreign = append(foreign, other.questions[:min(foreignQuestions, len(other.questions))]...)
+		if other.topic() == s.topic() {
+			continue
+		}
+		for _, q := range spread(other.questions, offTopicQuestions) {
+			r.offTopic.add(!isConfident(a.ask(ctx, q.text, "")))
 		}
 	}
-	for _, q := range foreign {
-		count(&r.foreign, len(foreign), q.text, "")
-	}
-	return r, err
+	return r, a.err
 }
 
-// without returns the filter that excludes the documents which answer a question.
-func (s *set) without(q question) string {
-	var ids []string
-	for i, d := range s.documents {
-		if q.grades[d.id] > 0 {
-			ids = append(ids, strconv.Quote(fmt.Sprint("d", i)))
-		}
+func isConfident(res *granaryv1.SearchResponse) bool {
+	return len(res.GetHits()) > 0 && !res.GetDoubtful()
+}
+
+// spread returns up to n evenly spaced items.
+func spread[T any](items []T, n int) []T {
+	out := make([]T, min(n, len(items)))
+	for i := range out {
+		out[i] = items[i*len(items)/len(out)]
 	}
-	if len(ids) == 0 {
-		return ""
-	}
-	return "NOT document IN [" + strings.Join(ids, ", ") + "]"
+	return out
 }

@@ -1,11 +1,9 @@
-// Command relevance measures how well Granary finds what was asked for: it starts
-// the real binary, adds the documents of public question sets through the API,
-// asks their questions by words, by vectors and by both, and prints a Markdown
-// table of nDCG@10, the figure that such sets are usually compared by.
+// Command relevance measures search quality. It starts the real binary, adds the documents of public data
+// sets through the API, asks their questions, and prints Markdown tables.
 //
 //	go run ./cmd/internal/relevance -granary ./bin/granary FOLDER
 //
-// It fetches nothing: the folder holds the sets, in the form of BEIR or of SQuAD.
+// It downloads nothing: docs/relevance.md says what the folder holds.
 package main
 
 import (
@@ -15,17 +13,19 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"time"
 
 	"granary.dev/granary/cmd/internal/devserver"
 )
 
-// addWithin bounds how long the documents of one set take, however slow the machine.
-const addWithin = 2 * time.Hour
+// addWithin bounds how long the documents of all sets take, however slow the machine.
+const addWithin = 6 * time.Hour
 
 type options struct {
 	granary string
 	data    string
+	config  string
 	folder  string
 	half    string
 	doubt   bool
@@ -35,8 +35,9 @@ func main() {
 	var o options
 	flag.StringVar(&o.granary, "granary", "./bin/granary", "the granary binary to run")
 	flag.StringVar(&o.data, "data", "", "data folder of the server, kept afterwards: the next run adds only what is new (default a temporary one)")
-	flag.StringVar(&o.half, "half", "", "ask every other question: the half to tune on, or the half to report (tune, report; default both)")
-	flag.BoolVar(&o.doubt, "doubt", false, "measure how often searches are doubtful, instead of nDCG@10")
+	flag.StringVar(&o.config, "config", "", "configuration file of the server")
+	flag.StringVar(&o.half, "half", "", "ask half of the questions: the half to tune on, or the half to report (tune, report; default both)")
+	flag.BoolVar(&o.doubt, "doubt", false, "measure how often searches are doubtful, instead of their ranking")
 	flag.Parse()
 	o.folder = flag.Arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -50,7 +51,7 @@ func main() {
 
 func run(ctx context.Context, o options) (err error) {
 	if o.folder == "" || flag.NArg() > 1 {
-		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/benchmarks.md says what the folder holds")
+		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-config FILE] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/relevance.md says what the folder holds")
 	}
 	sets, err := readSets(o.folder)
 	if err == nil {
@@ -65,7 +66,7 @@ func run(ctx context.Context, o options) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.data)) }()
 	}
-	s, err := devserver.Start(ctx, o.granary, o.data)
+	s, err := devserver.Start(ctx, o.granary, o.data, "--config", o.config, "--tier", "unlimited")
 	if err != nil {
 		return err
 	}
@@ -75,48 +76,68 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer c.Close()
-	printHead(o.doubt)
-	for _, set := range sets {
-		if err := measure(ctx, c, set, sets, o.doubt); err != nil {
-			return fmt.Errorf("%s: %w", set.name, err)
+	if err := ingest(ctx, c, sets); err != nil {
+		return err
+	}
+	tables := []table{rankingTable(), lookAlikeTable(), wordListTable()}
+	if o.doubt {
+		tables = []table{doubtTable(sets)}
+	}
+	for _, t := range tables {
+		if err := t.print(ctx, c, sets); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func printHead(doubt bool) {
-	if doubt {
-		fmt.Println("| set | questions | answerable | answers filtered out | questions of other sets |\n|---|---|---|---|---|")
-		return
-	}
-	fmt.Println("| set | documents | questions | words | vectors | score fusion | hybrid |\n|---|---|---|---|---|---|---|")
-}
-
-// measure adds a set's documents, asks its questions, and prints its row.
-func measure(ctx context.Context, c *devserver.Client, s *set, all []*set, doubt bool) error {
-	fmt.Fprintf(os.Stderr, "%s: ", s.name)
-	adding, cancel := context.WithTimeout(ctx, addWithin)
+// ingest adds the documents of all sets, and waits for their final vectors.
+func ingest(ctx context.Context, c *devserver.Client, sets []*set) error {
+	ctx, cancel := context.WithTimeout(ctx, addWithin)
 	defer cancel()
-	if err := c.Add(adding, os.Stderr, s.knowledgeBase(), s.files()); err != nil {
-		return err
+	for _, s := range sets {
+		fmt.Fprintf(os.Stderr, "%s: ", s.name)
+		if err := c.Add(ctx, os.Stderr, s.knowledgeBase(), s.files()); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
 	}
 	fmt.Fprintln(os.Stderr, "waiting for background embedding")
-	if err := settle(adding, c, s); err != nil {
-		return err
-	}
-	fmt.Fprintf(os.Stderr, "asking %d questions\n", len(s.questions))
-	if doubt {
-		r, err := measureDoubt(ctx, c, s, all)
-		if err == nil {
-			fmt.Printf("| %s | %d | %.0f %% | %.0f %% | %.0f %% |\n", s.name, len(s.questions), 100*r.answerable, 100*r.filtered, 100*r.foreign)
+	return settle(ctx, c, sets)
+}
+
+// table is one measurement, with a row for each set that it applies to. Cells are separated by " | ".
+type table struct {
+	head    string
+	applies func(*set) bool
+	row     func(context.Context, *devserver.Client, *set) (string, error)
+}
+
+func (t table) print(ctx context.Context, c *devserver.Client, sets []*set) error {
+	head := fmt.Sprintf("\n| set | documents | %s |\n|%s\n", t.head, strings.Repeat("---|", 3+strings.Count(t.head, "|")))
+	for _, s := range sets {
+		if !t.applies(s) {
+			continue
 		}
-		return err
+		row, err := t.row(ctx, c, s)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		fmt.Printf("%s| %s | %d | %s |\n", head, s.name, len(s.documents), row)
+		head = ""
 	}
-	scores, err := ask(ctx, c, s)
-	if err != nil {
-		return err
-	}
-	fmt.Printf("| %s | %d | %d | %.3f | %.3f | %.3f | %.3f |\n", s.name, len(s.documents), len(s.questions),
-		scores[byWords], scores[byVectors], scores[byScoreFusion], scores[byHybrid])
 	return nil
+}
+
+// rate counts how often something was true.
+type rate struct{ yes, all int }
+
+func (r *rate) add(yes bool) {
+	if r.all++; yes {
+		r.yes++
+	}
+}
+
+// String implements [fmt.Stringer].
+func (r *rate) String() string {
+	return fmt.Sprintf("%.3g %% (%d of %d)", 100*float64(r.yes)/float64(max(1, r.all)), r.yes, r.all)
 }

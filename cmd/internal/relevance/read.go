@@ -13,8 +13,7 @@ import (
 	"strings"
 )
 
-// readSets finds all sets below a folder, in the order of their names: a folder
-// with corpus.jsonl is one in the form of BEIR, a .json file one in that of SQuAD.
+// readSets finds all sets below a folder, in the order of their names.
 func readSets(root string) ([]*set, error) {
 	var sets []*set
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -23,17 +22,20 @@ func readSets(root string) ([]*set, error) {
 		}
 		var s *set
 		switch {
-		case d.IsDir():
-			if _, err := os.Stat(filepath.Join(path, "corpus.jsonl")); err != nil {
-				return nil
-			}
+		case exists(filepath.Join(path, "corpus.jsonl")):
 			s, err = readBEIR(path)
+		case exists(filepath.Join(path, financeBenchQuestions)):
+			s, err = readFinanceBench(path)
+		case d.IsDir():
+			return nil
+		case filepath.Ext(path) == ".json" && exists(legalBenchCorpus(path)):
+			s, err = readLegalBench(path)
 		case filepath.Ext(path) == ".json":
 			s, err = readSQuAD(path)
 		default:
 			return nil
 		}
-		if err == nil && (len(s.documents) == 0 || len(s.questions) == 0) {
+		if err == nil && (len(s.documents) == 0 || len(s.questions)+len(s.words) == 0) {
 			err = errors.New("no documents, or no questions that they answer")
 		}
 		if err != nil {
@@ -51,18 +53,28 @@ func readSets(root string) ([]*set, error) {
 	return sets, err
 }
 
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
 // readBEIR reads corpus.jsonl, queries.jsonl and the grades of the test split, or
 // of all splits when none is called so. Queries without a grade are left out.
+// A folder may have words.txt instead of queries.
 func readBEIR(folder string) (*set, error) {
 	s := &set{name: filepath.Base(folder)}
 	err := readLines(filepath.Join(folder, "corpus.jsonl"), func(l line) {
-		s.documents = append(s.documents, document{l.ID, l.Title, l.Text})
+		s.documents = append(s.documents, document{id: l.ID, title: l.Title, text: l.Text})
 	})
 	if err != nil {
 		return nil, err
 	}
+	if words := filepath.Join(folder, "words.txt"); exists(words) {
+		s.words, err = readWords(words)
+		return s, err
+	}
 	splits := []string{filepath.Join(folder, "qrels", "test.tsv")}
-	if _, err := os.Stat(splits[0]); err != nil {
+	if !exists(splits[0]) {
 		splits, _ = filepath.Glob(filepath.Join(folder, "qrels", "*.tsv"))
 	}
 	grades := make(map[string]map[string]float64)
@@ -73,7 +85,7 @@ func readBEIR(folder string) (*set, error) {
 	}
 	err = readLines(filepath.Join(folder, "queries.jsonl"), func(l line) {
 		if grades[l.ID] != nil {
-			s.questions = append(s.questions, question{l.Text, grades[l.ID]})
+			s.questions = append(s.questions, question{text: l.Text, grades: grades[l.ID]})
 		}
 	})
 	return s, err
@@ -86,7 +98,7 @@ type line struct {
 	Text  string `json:"text"`
 }
 
-func readLines(path string, each func(line)) error {
+func readLines[T any](path string, each func(T)) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -94,7 +106,7 @@ func readLines(path string, each func(line)) error {
 	defer func() { _ = f.Close() }()
 	in := json.NewDecoder(bufio.NewReader(f))
 	for {
-		var l line
+		var l T
 		switch err := in.Decode(&l); {
 		case errors.Is(err, io.EOF):
 			return nil
@@ -157,7 +169,7 @@ func readSQuAD(path string) (*set, error) {
 			id := strconv.Itoa(len(s.documents))
 			s.documents = append(s.documents, document{id: id, text: p.Context})
 			for _, q := range p.QAs {
-				s.questions = append(s.questions, question{q.Question, map[string]float64{id: 1}})
+				s.questions = append(s.questions, question{text: q.Question, grades: map[string]float64{id: 1}})
 			}
 		}
 	}

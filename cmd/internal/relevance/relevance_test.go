@@ -65,9 +65,36 @@ func TestC5_QuestionSetsAreMeasuredThroughTheAPI(t *testing.T) {
 				t.Errorf("%s, ranking %d: nDCG@10 is %v, though each answer is the only document that says so", s.name, i, score)
 			}
 		}
-		if r, err := measureDoubt(t.Context(), c, s, sets); err != nil || r != (doubtRates{filtered: 1, foreign: 1}) {
+		if r, err := measureDoubt(t.Context(), c, s, sets); err != nil || r != (doubtRates{answered: rate{0, 2}, onTopic: rate{2, 2}, offTopic: rate{2, 2}}) {
 			t.Errorf("%s: doubtful %+v, %v; want exactly the unanswerable questions", s.name, r, err)
 		}
+	}
+}
+
+func TestC5_LookAlikeSetsCountTheEvidenceAndNotTheDocument(t *testing.T) {
+	sets, err := readSets(write(t,
+		"legal/corpus/acme.txt", "Notice is due in\nten days.", "legal/corpus/globex.txt", "Notice is due in a month.",
+		"legal/benchmarks/notices.json", `{"tests": [
+{"query": "Acme notice", "snippets": [{"file_path": "acme.txt", "answer": "in ten days"}]},
+{"query": "Globex notice", "snippets": [{"file_path": "globex.txt", "answer": "in ten days"}]}]}`,
+		"reports/pdfs/a.pdf", "", "reports/"+financeBenchQuestions, `
+{"company": "B", "question": "1", "evidence": [{"doc_name": "a", "evidence_page_num": 0}]}
+{"company": "B", "question": "2", "evidence": [{"doc_name": "a", "evidence_page_num": 1}]}
+{"company": "B", "question": "3", "evidence": [{"doc_name": "missing", "evidence_page_num": 2}]}
+{"company": "A", "question": "4", "evidence": [{"doc_name": "a", "evidence_page_num": 3}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := keepHalf(sets[1:], "report"); err != nil || len(sets[1].questions) != 2 || sets[1].questions[0].evidence[0].page != 1 {
+		t.Errorf("the questions on company B: %+v, %v", sets[1].questions, err)
+	}
+	server := nodetest.Start(t)
+	c := &devserver.Client{KBs: server.KBs, Documents: server.Documents, Search: server.Search, Events: server.Events}
+	if err := c.Add(t.Context(), os.Stderr, sets[0].knowledgeBase(), sets[0].files()); err != nil {
+		t.Fatal(err)
+	}
+	if row, err := lookAlikeTable().row(t.Context(), c, sets[0]); err != nil || strings.Count(row, "(1 of 2)") != 3 {
+		t.Errorf("row %q, %v", row, err)
 	}
 }
 

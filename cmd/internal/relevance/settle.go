@@ -16,17 +16,18 @@ const (
 )
 
 // settle waits until background embedding is done.
-func settle(ctx context.Context, c *devserver.Client, s *set) error {
-	for {
-		res, err := c.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: s.knowledgeBase()})
+func settle(ctx context.Context, c *devserver.Client, sets []*set) error {
+	for left := sets; len(left) > 0; {
+		res, err := c.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: left[0].knowledgeBase()})
 		if err != nil {
 			return err
 		}
 		switch serving := res.GetKnowledgeBase().GetGenerations()[0]; {
 		case embed.LocalName(serving.GetModel()) == "":
-			return awaitRescoringModel(ctx, c, s)
+			return awaitRescoringModel(ctx, c, sets)
 		case serving.GetInterimCount() == 0:
-			return nil
+			left = left[1:]
+			continue
 		case serving.GetWaitReason() == embed.ReasonModelMissing:
 			return embed.MissingModelError(serving.GetModel())
 		}
@@ -36,20 +37,23 @@ func settle(ctx context.Context, c *devserver.Client, s *set) error {
 			return ctx.Err()
 		}
 	}
+	return nil
 }
 
 // awaitRescoringModel waits until the second model has read what it can: until it scores no more
 // candidates of some questions than a while ago.
-func awaitRescoringModel(ctx context.Context, c *devserver.Client, s *set) error {
+func awaitRescoringModel(ctx context.Context, c *devserver.Client, sets []*set) error {
 	most, since := -1, time.Now()
 	for time.Since(since) < settled {
 		n := 0
-		for _, q := range s.questions[:min(sample, len(s.questions))] {
-			scored, err := scoredTwice(ctx, c, s, q.text)
-			if err != nil {
-				return fmt.Errorf("ask %q: %w", q.text, err)
+		for _, s := range sets {
+			for _, q := range s.questions[:min(sample, len(s.questions))] {
+				scored, err := scoredTwice(ctx, c, s, q.text)
+				if err != nil {
+					return fmt.Errorf("ask %q: %w", q.text, err)
+				}
+				n += scored
 			}
-			n += scored
 		}
 		if n > most {
 			most, since = n, time.Now()
