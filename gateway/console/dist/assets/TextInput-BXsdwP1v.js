@@ -1,1 +1,0 @@
-import{$t as e,Ut as t,Zt as n}from"./index-BawOF6T2.js";import{t as r}from"./InputBase-BGp4PEd8.js";var i=e(),a=t(e=>{let t=n([`Input`,`InputWrapper`,`TextInput`],null,e);return i.jsx(r,{component:`input`,...t,__staticSelector:`TextInput`})});a.classes=r.classes,a.displayName=`@mantine/core/TextInput`;export{a as t};
