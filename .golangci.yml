@@ -203,7 +203,7 @@ linters:
           list-mode: strict
           allow: [$gostd, granary.dev/granary/cluster/scaling]
         cluster:
-          files: ["**/cluster/*.go", "!$test"]
+          files: ["**/cluster/*.go", "!**/cli/cluster/*.go", "!$test"]
           deny:
             - {pkg: granary.dev/granary/internal/domain, desc: "the cluster knows no grain by name"}
             - {pkg: granary.dev/granary/internal/pipeline, desc: "the cluster knows no grain by name"}

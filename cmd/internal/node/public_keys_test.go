@@ -192,7 +192,7 @@ func TestASearchBoxGetsCompletionsAndAnchors_M5(t *testing.T) {
 		<a name="d"></a><h2>Old</h2><p>Four.<h2><span id="é">Wiki</span></h2><p>Five.<h3>Plain</h3><p>Six.`).GetName())
 	s.Settle(t, s.AddText(t, "docs", "b.md", "# Travel\n\nTake a car.").GetName())
 	const page = "Café# Cards#a%20b Proxies#c Old#d Wiki#%C3%A9 Plain#%C3%A9 "
-	for query, want := range map[string]string{"prox": page, "prox ": "", "car": "# Travel# "} {
+	for query, want := range map[string]string{"prox": page, "prox ": "", "car": "# Travel# "} { //nolint:gocritic // the space ends the word
 		got := ""
 		for _, h := range ok(s.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "docs", Query: query, AsYouType: true,
 			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(), TypoTolerance: new(false)}}))(t).GetHits() {

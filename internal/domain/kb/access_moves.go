@@ -21,7 +21,8 @@ func (d *Document) rememberReplaced(old *Document, byConnector bool) {
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(g.Replaced), func(c ReplacedContent) bool { return c.SHA256 == hash || c.SHA256 == d.Source.SHA256 })
-	g.Replaced = append(others[max(0, len(others)+1-maxReplaced):], ReplacedContent{hash, old.Version})
+	others = append(others, ReplacedContent{hash, old.Version})
+	g.Replaced = others[max(0, len(others)-maxReplaced):]
 	d.Guards = &g
 }
 

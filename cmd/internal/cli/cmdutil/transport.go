@@ -115,6 +115,7 @@ func (t *Transport) requiresTLS(ctx context.Context) bool {
 	return res.StatusCode == http.StatusBadRequest && bytes.Contains(text, []byte("HTTPS"))
 }
 
+// Close closes idle connections.
 func (t *Transport) Close() {
 	t.h2c.CloseIdleConnections()
 	t.other.CloseIdleConnections()
