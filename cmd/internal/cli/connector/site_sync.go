@@ -29,11 +29,11 @@ func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string
 	if y.DryRun {
 		return y.preview(ctx, site)
 	}
-	name, err := y.follow(ctx, site, paths)
+	name, created, err := y.follow(ctx, site, paths)
 	if err != nil {
 		return err
 	}
-	begun, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.RunSite, &granaryv1.RunSiteRequest{Name: name, Force: y.Force, RequestId: cmdutil.RequestID()})
+	begun, err := y.begin(ctx, name, created && site.GetInterval().AsDuration() > 0)
 	if err != nil {
 		return err
 	}
@@ -45,23 +45,34 @@ func (y *SiteSync) Run(ctx context.Context, site *granaryv1.Site, paths []string
 	return y.await(ctx, name, begun.GetRun().GetNumber())
 }
 
+// begin starts a run. A new site with a schedule has started its own, which may be over already.
+func (y *SiteSync) begin(ctx context.Context, name string, selfStarted bool) (*granaryv1.RunSiteResponse, error) {
+	if selfStarted {
+		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+		if err == nil && len(res.GetRuns()) > 0 {
+			return &granaryv1.RunSiteResponse{Run: res.GetRuns()[0]}, nil
+		}
+	}
+	return cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.RunSite, &granaryv1.RunSiteRequest{Name: name, Force: y.Force, RequestId: cmdutil.RequestID()})
+}
+
 // follow makes the site, or changes it if it is there; paths are what the flags say.
-func (y *SiteSync) follow(ctx context.Context, site *granaryv1.Site, paths []string) (string, error) {
+func (y *SiteSync) follow(ctx context.Context, site *granaryv1.Site, paths []string) (name string, created bool, err error) {
 	res, err := cmdutil.Call(ctx, y.Session, y.Session.Sites.CreateSite, &granaryv1.CreateSiteRequest{Parent: resource.KBName(y.Kb), Site: site, RequestId: cmdutil.RequestID()})
 	if err == nil {
-		return res.GetSite().GetName(), nil
+		return res.GetSite().GetName(), true, nil
 	}
 	var rpc *connect.Error
 	if !errors.As(err, &rpc) || cmdutil.DetailsOf(rpc).Reason != "SITE_EXISTS" {
-		return "", err
+		return "", false, err
 	}
-	name := resource.KBName(y.Kb) + "/sites/" + cmdutil.DetailsOf(rpc).Metadata["site"]
+	name = resource.KBName(y.Kb) + "/sites/" + cmdutil.DetailsOf(rpc).Metadata["site"]
 	if len(paths) == 0 {
-		return name, nil
+		return name, false, nil
 	}
 	changed := &granaryv1.Site{Name: name, MaxPages: site.GetMaxPages(), Interval: site.GetInterval()}
 	_, err = cmdutil.Call(ctx, y.Session, y.Session.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{Site: changed, UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}, RequestId: cmdutil.RequestID()})
-	return name, err
+	return name, false, err
 }
 
 // preview says what a run would do.
