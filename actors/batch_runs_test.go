@@ -175,3 +175,21 @@ func TestASingleUploadOvertakesABulkLoad_N5_K5(t *testing.T) {
 		c.foundWithin(time.Second, "swordfish", "single@1")
 	})
 }
+
+func TestBatchesKeepTheLimitOfVectorOperations_N5_B4(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{metered: true, children: 4, slots: 8}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.addAllReady("first")
+		nextMinute()
+		for range 200 { // more than the tier's limit and burst
+			_, _ = c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID)
+		}
+		c.queueNotes(w, 0, 50)()
+		c.foundWithin(3*time.Second, "day49x", "note49@1")
+		if time.Sleep(10 * time.Second); w.count("notes", "document.indexed") != 1 {
+			t.Error("documents were embedded above the limit")
+		}
+		c.wantNotes(0, 50)
+	})
+}

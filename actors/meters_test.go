@@ -58,7 +58,9 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 		nextMinute()
 		began := time.Now()
 		for i := range 130 {
-			c.mustAdd(fmt.Sprint("d", i), page(fmt.Sprint("alpha", i), 1))
+			add := c.addCall(fmt.Sprint("d", i), page(fmt.Sprint("alpha", i), 1))
+			add.GetAddDocument().Spec.Chunking = &granaryv1.ChunkingConfig{MaxWords: ptr(int32(40))} // keeps it out of batches, which share operations
+			c.must(add)
 		}
 		waits := c.waitFor("d129", func(*granaryv1.Document) bool {
 			list, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocuments{

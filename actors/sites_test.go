@@ -236,13 +236,13 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 			bubble(t, setup{waker: true}, func(t *testing.T, w *world) {
 				c := w.created("notes")
 				c.follow(0)
-				for _, p := range []string{"/a", "/b", "/c", "/d", "/e", "/f"} {
-					w.web.set(p, "page "+p)
+				for _, p := range "abcdefghijklmnopqr" { // the first twelve are added together, as the sample of repeated blocks
+					w.web.set("/"+string(p), "page /"+string(p))
 				}
 				var pages atomic.Int32
 				w.web.change(func() {
 					w.web.hold = func(ctx context.Context, path string) error {
-						if len(path) > 2 || pages.Add(1) <= 2 {
+						if len(path) > 2 || pages.Add(1) <= 14 {
 							return nil
 						}
 						<-ctx.Done()
@@ -253,7 +253,7 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				if r := c.siteRuns()[0]; r.GetNewCount() != 2 || r.GetEndTime() != nil || r.GetListedCount() != 6 || r.GetDoneCount() != 2 {
+				if r := c.siteRuns()[0]; r.GetNewCount() != 14 || r.GetEndTime() != nil || r.GetListedCount() != 18 || r.GetDoneCount() != 14 {
 					t.Errorf("in the middle: %v", r)
 				}
 				w.web.change(func() { w.web.hold = nil })
@@ -263,7 +263,7 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 				if n := w.count("notes", "site.run_ended"); n != 1 {
 					t.Errorf("%d runs ended by themselves, want 1", n)
 				}
-				c.wantRun("whole", c.ended(1), outcome{added: 6}, "")
+				c.wantRun("whole", c.ended(1), outcome{added: 18}, "")
 				if n := len(c.siteRuns()); n != 1 {
 					t.Errorf("%d runs, want 1", n)
 				}

@@ -314,7 +314,7 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"PutKeys": {"forKeys"}, "DestroyKeys": {"forKeys"}, "ListKeys": {"forKeys"}, "KeyChanges": {"forKeys"}, "HasContent": {"forKeys"},
 		"PutAccesses": {"forAccesses"}, "AuditTenants": {"forAccesses"}, "audited": {"forAccesses"}, "AuditBytes": {"forHealth"},
 		"Usage": {"forUsage"}, "EndUsage": {"forUsage"}, "PutLife": {"forUsage"}, "Lives": {"forUsage"},
-		"Backup": {"forBackup"}, "BackupSize": {"forBackup"}, "unlessBackingUp": {"forBackup"},
+		"Backup": {"forBackup"}, "BackupSize": {"forBackup"}, "LockBackups": {"forBackup"}, "unlessBackingUp": {"forBackup"},
 		"ExpiredObjects": {"forObjects"}, "ForgetObjects": {"forObjects"}, "AbandonUploads": {"forObjects"}, "RecordOrphans": {"forObjects"},
 		"IsUploading": {"forObjects"}, "CountObjects": {"forObjects"}, "LargeBlobs": {"forObjects"},
 		"AddNamespace": {"forObjects"}, "Namespaces": {"forObjects"}, "AdoptNamespaces": {"forObjects"}, "ClaimListing": {"forObjects"},

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -126,6 +127,9 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	_, err = s.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{KnowledgeBase: kb, Feedback: &granaryv1.Feedback{Query: "rotate the signing key", Rating: 4}})
 	must("give feedback", err)
 	everyQualityMethod(t, s, kb)
+	everyRecordMethod(t, s, kb)
+	_, err = s.KBs.GetAssistant(ctx, &granaryv1.GetAssistantRequest{KnowledgeBase: kb})
+	must("get the assistant", err)
 	if said, err := s.Search.ListFeedback(ctx, &granaryv1.ListFeedbackRequest{KnowledgeBase: kb}); err != nil || len(said.GetFeedback()) != 1 {
 		t.Errorf("feedback: %v, %v", said, err)
 	}
@@ -133,6 +137,26 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	must("delete", err)
 	if _, err = s.KBs.GetKnowledgeBase(ctx, &granaryv1.GetKnowledgeBaseRequest{Name: kb}); reason(t, err) != "KNOWLEDGE_BASE_NOT_FOUND" {
 		t.Error(err)
+	}
+}
+
+// everyRecordMethod imports enough records to form a batch, and changes one.
+func everyRecordMethod(t *testing.T, s *nodetest.Clients, kb string) {
+	t.Helper()
+	upsert := &granaryv1.BatchUpsertDocumentsRequest{Parent: kb}
+	for i := range 40 {
+		upsert.Records = append(upsert.Records, &granaryv1.Record{DocumentId: fmt.Sprint("r", i), Text: fmt.Sprint("record ", i), Metadata: map[string]string{"a": "1", "b": "2"}})
+	}
+	_, err := s.Documents.BatchUpsertDocuments(t.Context(), upsert)
+	if err == nil {
+		_, err = s.Documents.BatchUpdateDocuments(t.Context(), &granaryv1.BatchUpdateDocumentsRequest{Parent: kb,
+			Updates: []*granaryv1.MetadataUpdate{{DocumentId: "r39", RemoveMetadata: []string{"a"}}}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d := s.Settle(t, "knowledgeBases/"+kb+"/documents/r39"); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY || len(d.GetMetadata()) != 1 {
+		t.Errorf("the last record: %v", d)
 	}
 }
 

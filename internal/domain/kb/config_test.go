@@ -3,6 +3,7 @@ package kb_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -19,6 +20,7 @@ func ptr[T any](v T) *T { return &v }
 func full(n int) settings.Config {
 	return settings.Config{
 		Chunking:  settings.ChunkingConfig{TargetWords: ptr(100 + n), MaxWords: ptr(200 + n), OverlapSentences: ptr(n)},
+		Assistant: settings.AssistantConfig{Instructions: ptr(fmt.Sprint("rule ", n)), Greeting: ptr(fmt.Sprint("hello ", n)), StarterQuestions: ptr(fmt.Sprint("why ", n))},
 		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
 		Retrieval: settings.RetrievalConfig{Mode: ptr(settings.SearchMode(1 + n%3)), TopN: ptr(1 + n), KeywordWeight: ptr(0.1 * float64(n)),
 			Fusion: ptr(settings.Fusion(1 + n%2)), MinScore: ptr(0.01 * float64(n)), Candidates: ptr(50 + n), Rerank: ptr(n%2 == 0), Diversity: ptr(0.2 * float64(n)),
@@ -48,13 +50,20 @@ func leaves(c *settings.Config) map[string]reflect.Value {
 	return out
 }
 
+// effectiveLeaves omits the assistant's settings, which are not part of [settings.Effective].
+func effectiveLeaves(c *settings.Config) map[string]reflect.Value {
+	out := leaves(c)
+	maps.DeleteFunc(out, func(path string, _ reflect.Value) bool { return strings.HasPrefix(path, "config.assistant.") })
+	return out
+}
+
 func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	have, given := full(1), full(2)
-	paths := []string{"config", "config.chunking", "config.embedding", "config.retrieval"}
+	paths := []string{"config", "config.chunking", "config.embedding", "config.retrieval", "config.assistant"}
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 4+20 {
+	if len(paths) != 5+23 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
@@ -175,7 +184,7 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 			Fusion: *c.Retrieval.Fusion, MinScore: *c.Retrieval.MinScore, Candidates: *c.Retrieval.Candidates, Rerank: *c.Retrieval.Rerank, Diversity: *c.Retrieval.Diversity,
 			TypoTolerance: *c.Retrieval.TypoTolerance, Synonyms: *c.Retrieval.Synonyms, MaxPerDocument: *c.Retrieval.MaxPerDocument,
 			RecencyWeight: *c.Retrieval.RecencyWeight, RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays, DateKey: *c.Retrieval.DateKey, PreferLatest: *c.Retrieval.PreferLatest, Research: *c.Retrieval.Research}
-		for path := range leaves(&c) {
+		for path := range effectiveLeaves(&c) {
 			expected.Sources[slices.Index(settings.SettingPaths[:], strings.TrimPrefix(path, "config."))] = settings.LayerBuiltIn + settings.Layer(want)
 		}
 		if !reflect.DeepEqual(e, expected) {
@@ -186,11 +195,11 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 
 func TestEachFieldIsResolvedByItself_C7(t *testing.T) {
 	var call settings.Config
-	for path := range leaves(&call) {
+	for path := range effectiveLeaves(&call) {
 		one, from := settings.Config{}, full(4)
 		leaves(&one)[path].Set(leaves(&from)[path])
 		e := settings.Resolve(full(1), settings.Config{}, settings.Config{}, one)
-		for other := range leaves(&call) {
+		for other := range effectiveLeaves(&call) {
 			want := settings.LayerBuiltIn
 			if other == path {
 				want = settings.LayerCall
