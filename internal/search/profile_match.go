@@ -59,7 +59,7 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 		}
 	}
 	words := make([]profileWord, len(terms))
-	buffer, labels := make([]profileEntry, 0, profile.MaxDocuments+1), make([]uint64, 0, 4*len(terms))
+	buffer, labels := make([]profileEntry, 0, 2*profile.MaxDocuments), make([]uint64, 0, 4*len(terms))
 	for i := range terms {
 		t, w := &terms[i], &words[i]
 		labels = t.appendLabels(labels[len(labels):], years)
@@ -69,7 +69,7 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 		if w.common = counted < 0; w.common {
 			continue
 		}
-		w.docs = slices.Clone(buffer)
+		w.docs, buffer = slices.Clip(buffer), buffer[len(buffer):]
 		for _, e := range w.docs {
 			w.Inside += int64(e.chunks)
 			length := int64(v.segs[e.seg].seg.chunksOf(e.doc))
