@@ -43,8 +43,10 @@ type namedDoc struct {
 // lookUp finds the posting lists of the words and their idf.
 func (v *View) lookUp(words []analysis.QueryTerm) []wordTerm {
 	terms := make([]wordTerm, 0, len(words))
-	for _, w := range words {
-		t := wordTerm{QueryTerm: w, lists: make([]wordList, 0, min(len(v.segs), 16))}
+	perWord := min(len(v.segs), 16)
+	lists := make([]wordList, perWord*len(words))
+	for n, w := range words {
+		t := wordTerm{QueryTerm: w, lists: lists[n*perWord:][:0:perWord]}
 		for i := range v.segs {
 			for _, f := range w.Forms {
 				t.addSegment(i, &v.segs[i], f)

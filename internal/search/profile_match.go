@@ -59,7 +59,7 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 		}
 	}
 	words := make([]profileWord, len(terms))
-	buffer, labels := make([]profileEntry, 0, 2*profile.MaxDocuments), make([]uint64, 0, 4*len(terms))
+	buffer, labels := make([]profileEntry, 0, profile.MaxDocuments+1), make([]uint64, 0, 4*len(terms))
 	for i := range terms {
 		t, w := &terms[i], &words[i]
 		labels = t.appendLabels(labels[len(labels):], years)
