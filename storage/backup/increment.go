@@ -22,7 +22,7 @@ const (
 	compactionShare = 100
 )
 
-// isDerived reports whether incremental backups omit a table. Index snapshots are encrypted anew after any
+// isDerived reports whether incremental backups omit a table. Index snapshots are re-encrypted after any
 // change, and a knowledge base rebuilds its index from the chunks.
 func isDerived(table string) bool { return table == "indexes" || table == "index_parts" }
 

@@ -148,7 +148,7 @@ func TestO4_ABackupAfterOnePercentChangedWritesAtMostFivePercent(t *testing.T) {
 			for _, name := range names {
 				w.s.Settle(t, name)
 			}
-			w.s.Restart() // saves the snapshots anew
+			w.s.Restart() // rewrites the snapshots
 			_, written := w.backUp()
 			return written
 		}
