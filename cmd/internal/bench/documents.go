@@ -186,20 +186,31 @@ func (b *documentsBench) search(ctx context.Context) error {
 	list := func(order string) error {
 		return b.server.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20}, new(granaryv1.ListDocumentsResponse))
 	}
-	recall, err := newTruth(b.given, b.corpus, b.documents, func(int) bool { return true }).recall(func(q string) (texts []string, err error) {
-		r, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: q, Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum()}})
-		for _, h := range r.GetHits() {
-			texts = append(texts, h.GetText())
-		}
-		return texts, err
-	})
-	b.row("P16: semantic search", "recall@10 %.3f", recall)
-	return errors.Join(err,
+	return errors.Join(b.recall(ctx),
 		measure("hybrid search", searchRounds, func() error { return b.ask(ctx, "") }),
 		measure("hybrid search, filter of 3 %", searchRounds, func() error { return b.ask(ctx, rare) }),
 		measure("hybrid search, filter of 50 %", searchRounds, func() error { return b.ask(ctx, common) }),
 		measure("filtered page", 10, func() error { return list("") }),
 		measure("filtered and sorted page", 10, func() error { return list("metadata.price") }))
+}
+
+// recall compares semantic search with an exact search for the query as it was typed. Typo tolerance embeds
+// another text if the records lack a word, so only the figure without it is that of the index.
+func (b *documentsBench) recall(ctx context.Context) (err error) {
+	exact := newTruth(b.given, b.corpus, b.documents, func(int) bool { return true })
+	var recall [2]float64
+	for i := 0; i < len(recall) && err == nil; i++ {
+		config := &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(), TypoTolerance: new(i == 0)}
+		recall[i], err = exact.recall(func(q string) (texts []string, err error) {
+			r, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: q, Retrieval: config})
+			for _, h := range r.GetHits() {
+				texts = append(texts, h.GetText())
+			}
+			return texts, err
+		})
+	}
+	b.row("P16: semantic search", "recall@10 %.3f; %.3f without typo tolerance", recall[0], recall[1])
+	return err
 }
 
 func (b *documentsBench) erase(ctx context.Context) error {
