@@ -100,7 +100,7 @@ func (s *Segment) setDescription(doc uint32, d *storedDescription) {
 	}
 	if was.date != d.date || !slices.Equal(was.metadata, d.metadata) {
 		s.browse.columns.invalidate()
-		s.profiles().labels[doc/labelBlock].invalidate()
+		s.labelBlocks(s.isRecord(doc))[doc/labelBlock].invalidate()
 	}
 }
 

@@ -22,21 +22,46 @@ const (
 	maxLabelBytes    = 128     // a longer metadata value is prose
 	maxLabels        = 32      // of one document
 	labelBlock       = 1 << 14 // documents whose labels are indexed again if one of them changes
+
+	// A record is a document of one chunk. It gains little from a profile, and has none in a view of more documents than this.
+	maxProfiledRecords = 10_000
 )
 
 // profileIndex holds what a segment needs to find documents by their profiles.
 type profileIndex struct {
 	once     sync.Once
-	openings bitmap              // chunks; nil if no document has an opening
-	labels   []derived[[]uint64] // by block of documents: sorted keys as in [nameIndex]
-	bytes    atomic.Int64
+	openings bitmap // chunks; nil if no document has an opening
+	// The labels by block of documents, as sorted keys of a [nameIndex].
+	labels       []derived[[]uint64] // nil if all documents are records
+	recordLabels []derived[[]uint64]
+	bytes        atomic.Int64
+}
+
+func (v *View) profilesRecords() bool { return v.collection().Documents <= maxProfiledRecords }
+
+// hasProfiles reports whether any document may have a profile.
+func (v *View) hasProfiles() bool {
+	return v.profilesRecords() || slices.ContainsFunc(v.segs, func(s segView) bool { return s.seg.profiles().labels != nil })
+}
+
+func (s *Segment) isRecord(doc uint32) bool { return s.chunksOf(doc) <= 1 }
+
+// labelBlocks returns the labels of the records, or those of the other documents.
+func (s *Segment) labelBlocks(records bool) []derived[[]uint64] {
+	if records {
+		return s.profiles().recordLabels
+	}
+	return s.profiles().labels
 }
 
 func (s *Segment) profiles() *profileIndex {
 	p := &s.browse.profiles
 	p.once.Do(func() {
-		p.labels = make([]derived[[]uint64], (len(s.docs)+labelBlock-1)/labelBlock)
+		p.recordLabels = make([]derived[[]uint64], (len(s.docs)+labelBlock-1)/labelBlock)
 		for doc := range s.docs {
+			if p.labels == nil && !s.isRecord(uint32(doc)) {
+				p.labels = make([]derived[[]uint64], len(p.recordLabels))
+			}
 			if from, to := s.openingOf(uint32(doc)); from < to {
 				if p.openings == nil {
 					p.openings = newBitmap(s.Chunks())
@@ -114,24 +139,35 @@ func (s *Segment) countFromOpening(l *wordList, doc uint32) (n int) {
 }
 
 // labeled yields the live documents that have one of the labels, which are keys without a document.
-func (s *segView) labeled(labels []uint64) iter.Seq[uint32] {
-	return func(yield func(uint32) bool) {
-		for block := range s.seg.profiles().labels {
-			keys := s.seg.labelsOf(block)
-			for _, label := range labels {
-				for i, _ := slices.BinarySearch(keys, label); i < len(keys) && keys[i]>>docBits == label>>docBits; i++ {
-					if doc := uint32(keys[i] - label); !s.deadDocs.has(doc) && !yield(doc) {
-						return
-					}
-				}
+func (v *View) labeled(labels []uint64) iter.Seq[docRef] {
+	return func(yield func(docRef) bool) {
+		records := v.profilesRecords()
+		for seg := range v.segs {
+			if !v.yieldLabeled(seg, false, labels, yield) || records && !v.yieldLabeled(seg, true, labels, yield) {
+				return
 			}
 		}
 	}
 }
 
+func (v *View) yieldLabeled(seg int, records bool, labels []uint64, yield func(docRef) bool) bool {
+	s := &v.segs[seg]
+	for block := range s.seg.labelBlocks(records) {
+		keys := s.seg.labelsOf(block, records)
+		for _, label := range labels {
+			for i, _ := slices.BinarySearch(keys, label); i < len(keys) && keys[i]>>docBits == label>>docBits; i++ {
+				if doc := uint32(keys[i] - label); !s.deadDocs.has(doc) && !yield(docRef{seg, doc}) {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
 // hasLabel reports whether a document has one of the labels in its date, metadata or name.
 func (s *Segment) hasLabel(doc uint32, labels []uint64) bool {
-	keys := s.labelsOf(int(doc / labelBlock))
+	keys := s.labelsOf(int(doc/labelBlock), s.isRecord(doc))
 	s.names.mu.RLock()
 	defer s.names.mu.RUnlock()
 	return slices.ContainsFunc(labels, func(label uint64) bool {
@@ -141,27 +177,30 @@ func (s *Segment) hasLabel(doc uint32, labels []uint64) bool {
 	})
 }
 
-func (s *Segment) labelsOf(block int) []uint64 {
-	p := s.profiles()
-	return p.labels[block].get(func() ([]uint64, int64) {
-		keys := s.buildLabels(block*labelBlock, min(len(s.docs), (block+1)*labelBlock))
+func (s *Segment) labelsOf(block int, records bool) []uint64 {
+	labels := &s.labelBlocks(records)[block]
+	return labels.get(func() ([]uint64, int64) {
+		keys := s.buildLabels(block*labelBlock, min(len(s.docs), (block+1)*labelBlock), records)
 		size := 8 * int64(len(keys))
-		p.bytes.Add(size - p.labels[block].bytes.Load())
+		s.profiles().bytes.Add(size - labels.bytes.Load())
 		return keys, size
 	})
 }
 
 // indexLabels spares the first search of a large segment the wait.
 func (s *Segment) indexLabels() {
-	for block := range len(s.docs) / labelBlock {
-		s.labelsOf(block)
+	for block := range len(s.labelBlocks(false)) - 1 {
+		s.labelsOf(block, false)
 	}
 }
 
-// buildLabels returns the sorted keys of the documents [from, to).
-func (s *Segment) buildLabels(from, to int) (keys []uint64) {
+// buildLabels returns the sorted keys of the records in [from, to), or those of the other documents.
+func (s *Segment) buildLabels(from, to int, records bool) (keys []uint64) {
 	analyzed := make(map[[2]string][]uint64) // by language and value
 	for doc := from; doc < to; doc++ {
+		if s.isRecord(uint32(doc)) != records {
+			continue
+		}
 		desc, language, first := s.descs[doc].Load(), s.docs[doc].language, len(keys)
 		keys = appendDateLabels(keys, desc.date)
 		for _, e := range desc.metadata {
@@ -216,12 +255,9 @@ func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" 
 
 // isLabel reports whether the metadata of an allowed document has a word.
 func (r *searchRun) isLabel(t *wordTerm) bool {
-	labels := t.appendLabels(nil, nil)
-	for seg := range r.view.segs {
-		for doc := range r.view.segs[seg].labeled(labels) {
-			if _, ok := r.firstAllowedOf(namedDoc{seg: seg, doc: doc}); ok {
-				return true
-			}
+	for d := range r.view.labeled(t.appendLabels(nil, nil)) {
+		if _, ok := r.firstAllowedOf(namedDoc{seg: d.seg, doc: d.doc}); ok {
+			return true
 		}
 	}
 	return false

@@ -87,7 +87,11 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		to = append(to, profileEntry{docRef{seg, doc}, chunks})
 		return len(to) <= profile.MaxDocuments
 	}
+	records := v.profilesRecords()
 	for _, n := range w.term.named {
+		if !records && v.segs[n.seg].seg.isRecord(n.doc) {
+			continue
+		}
 		chunks := v.segs[n.seg].seg.chunksOf(n.doc)
 		if counted += chunks; !add(n.seg, n.doc, chunks) {
 			return to, -1
@@ -105,11 +109,9 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 			}
 		}
 	}
-	for seg := range v.segs {
-		for doc := range v.segs[seg].labeled(w.labels) {
-			if !add(seg, doc, v.segs[seg].seg.chunksOf(doc)) {
-				return to, -1
-			}
+	for d := range v.labeled(w.labels) {
+		if !add(d.seg, d.doc, v.segs[d.seg].seg.chunksOf(d.doc)) {
+			return to, -1
 		}
 	}
 	slices.SortFunc(to, func(a, b profileEntry) int { return cmp.Or(a.compare(b.docRef), b.chunks-a.chunks) })
@@ -121,10 +123,11 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 func (v *View) countCommonLabels(words []profileWord) {
 	for i := range words {
 		w, labeled := &words[i], 0
-		for seg := 0; w.common && seg < len(v.segs); seg++ {
-			for doc := range v.segs[seg].labeled(w.labels) {
-				labeled += v.segs[seg].seg.chunksOf(doc)
-			}
+		if !w.common {
+			continue
+		}
+		for d := range v.labeled(w.labels) {
+			labeled += v.segs[d.seg].seg.chunksOf(d.doc)
 		}
 		w.Total = max(w.Total, int64(labeled))
 	}
@@ -197,6 +200,9 @@ func (m *documentMatches) of(chunk uint32) *matchedDocument {
 // matchDocuments finds the allowed documents that the query names. A single word asks for itself.
 func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
 	if w := r.query.KeywordWeight; len(terms) < 2 || r.query.Mode == ModeHybrid && w != nil && *w == 0 {
+		return m
+	}
+	if r.query.Corpus == nil && !r.view.hasProfiles() {
 		return m
 	}
 	words, all := r.view.profileWords(terms), r.view.collection()

@@ -126,6 +126,20 @@ func TestHiddenDocumentsDoNotChangeWhatAQueryNames_INV17(t *testing.T) {
 	}
 }
 
+func TestManyRecordsHaveNoProfiles_C5_INV17(t *testing.T) {
+	docs := append(contracts(1, 9), contracts(10_001, 1)[1:]...)
+	docs[0].Metadata, docs[7].Metadata = map[string]string{"customer": "Acme"}, map[string]string{"customer": "Globex"}
+	many := indexOf(t, docs...)
+	few := many.Restrict(new(search.AccessCache), search.Reader{Allows: func(*kb.AccessRule) bool { return true },
+		RuleOf: func(id string) (*kb.AccessRule, bool) { return nil, id < "c050" }})
+	if got := find(t, many, topTen("Acme Globex notice")).Plan.Identifiers; !slices.Equal(got, []string{"acme"}) {
+		t.Errorf("identifiers %v, want only that of the long document", got)
+	}
+	if got := found(t, few, "Globex notice"); got[0] != "c007" {
+		t.Errorf("a reader of few records finds %v", got)
+	}
+}
+
 // BenchmarkMillionProfiles searches a million documents of one chunk, each with a date and metadata.
 func BenchmarkMillionProfiles(b *testing.B) {
 	docs := contracts(1_000_000, 1)
