@@ -43,6 +43,7 @@ type Write struct {
 	Tombstones    []journal.Event   // replace the data of earlier events
 	Wakeups       []journal.Wakeup
 	Effects       []Effect
+	Before        *kb.View      // the documents before the events; nil if the write cannot change them
 	InitialLoad   time.Duration // set if this write makes a new knowledge base usable: the time that took
 	Usage         []journal.DayUsage
 	Span          tracing.Span      // of the requesting call

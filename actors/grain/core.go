@@ -48,7 +48,7 @@ type State interface {
 type Behavior interface {
 	// Restore decodes a snapshot, or returns the initial state if it is empty. It runs on the loading
 	// goroutine.
-	Restore(snapshot []byte) (State, error)
+	Restore(ctx context.Context, snapshot []byte) (State, error)
 	// Adopt starts an activation with the loaded state.
 	Adopt(s State, counters []journal.Counter)
 	// Resume restarts the work that an earlier activation left unfinished.
@@ -68,7 +68,7 @@ type Behavior interface {
 	NextDue() time.Time
 	// Freeze returns a function that encodes the current state on any goroutine, or nil if no snapshot is
 	// needed.
-	Freeze() func() ([]byte, error)
+	Freeze() *Frozen
 
 	// Passivate calls [Core.Leave] if the grain is idle.
 	Passivate()

@@ -94,21 +94,21 @@ func (c *Core) Leave() {
 	if c.stopping {
 		timeout = HandOffSave
 	}
-	var encode func() ([]byte, error)
+	var state *Frozen
 	optional := c.stopping && behind < minHandOffEvents
 	if c.owned && behind > 0 && (!optional || c.cfg.SingleNode) {
-		encode = c.grain.Freeze()
+		state = c.grain.Freeze()
 	}
-	if encode == nil {
+	if state == nil {
 		c.release()
 		return
 	}
 	fence, snap := c.fence, c.SnapshotPosition()
 	go func() {
 		if optional {
-			c.saveIfTime(fence, snap, encode)
+			c.saveIfTime(fence, snap, state)
 		} else {
-			c.save(fence, snap, encode, timeout)
+			c.save(fence, snap, state, timeout)
 		}
 		c.Tell(&savedMsg{seq: snap.Seq})
 	}()

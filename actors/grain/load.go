@@ -52,7 +52,7 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 	}
 	if _, err := c.cfg.Store.Owner(ctx, c.id); errors.Is(err, journal.ErrNotFound) {
 		// The grain was never written to. A read must not create its owner row.
-		m.state, m.err = c.grain.Restore(nil)
+		m.state, m.err = c.grain.Restore(ctx, nil)
 		return m
 	} else if err != nil {
 		m.err = err
@@ -83,7 +83,7 @@ func (c *Core) fold(ctx context.Context, m *loadedMsg) error {
 	if snap.Seq > m.head {
 		return fmt.Errorf("%w: snapshot of %s is at %d, beyond its head %d", journal.ErrCorrupt, c.id, snap.Seq, m.head)
 	}
-	if m.state, err = c.grain.Restore(snap.State); err != nil {
+	if m.state, err = c.grain.Restore(ctx, snap.State); err != nil {
 		return err
 	}
 	if s, ok := m.state.(outdatedState); ok && s.Outdated() && c.refold(ctx, m) {
@@ -113,7 +113,7 @@ func (c *Core) refold(ctx context.Context, m *loadedMsg) bool {
 	owner, err := c.cfg.Store.Owner(ctx, c.id)
 	var state State
 	if err == nil {
-		state, err = c.grain.Restore(nil)
+		state, err = c.grain.Restore(ctx, nil)
 	}
 	chain := journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}
 	if err == nil {

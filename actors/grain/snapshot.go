@@ -3,11 +3,84 @@ package grain
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
+
+// Frozen is a state that any goroutine may save.
+type Frozen struct {
+	Encode func() ([]byte, error)
+	Parts  []kb.Part // that the snapshot refers to; nil unless it is paged
+}
+
+// FreezeKB freezes a knowledge base in the best form that a stored format has. See [kb.KB.FreezePaged] for swept.
+func FreezeKB(k *kb.KB, format int, swept bool) *Frozen {
+	switch {
+	case format >= kb.FormatFourth && k.IsPaged():
+		encode, parts := k.FreezePaged(swept)
+		return &Frozen{encode, parts}
+	case format >= kb.FormatSecond:
+		return &Frozen{Encode: k.FreezePacked()}
+	}
+	return &Frozen{Encode: k.Freeze()}
+}
+
+// RestoreKB reads the snapshot of a knowledge base, and its parts from the store.
+func RestoreKB(ctx context.Context, store journal.Store, id journal.Identity, snapshot []byte) (*kb.KB, error) {
+	return kb.RestorePaged(id.ID, snapshot, func(name string) ([]byte, error) {
+		part, err := store.LoadSnapshot(ctx, id.Shard(name))
+		if errors.Is(err, journal.ErrNotFound) { // which would mean that there is no snapshot
+			err = errPartMissing
+		}
+		return part.State, err
+	})
+}
+
+// errPartMissing is expected only if a newer snapshot has replaced the one being read.
+var errPartMissing = fmt.Errorf("%w: it is missing", journal.ErrCorrupt)
+
+// Save stores the parts that the store lacks, and then the snapshot at a position. That commit deletes the obsolete parts,
+// so the stored snapshot is complete at any time.
+func (s *Frozen) Save(ctx context.Context, store journal.Store, fence journal.Fence, at journal.Snapshot) (err error) {
+	if s.Parts != nil {
+		if at.Obsolete, err = s.saveParts(ctx, store, fence, at.Seq); err != nil {
+			return err
+		}
+	}
+	if at.State, err = s.Encode(); err != nil {
+		return err
+	}
+	return store.SaveSnapshot(ctx, fence, at)
+}
+
+func (s *Frozen) saveParts(ctx context.Context, store journal.Store, fence journal.Fence, seq int64) (obsolete []string, err error) {
+	stored, err := store.SnapshotParts(ctx, fence.Identity)
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(stored)
+	used := make(map[string]bool, len(s.Parts))
+	for _, p := range s.Parts {
+		used[p.Name] = true
+		if _, found := slices.BinarySearch(stored, p.Name); found {
+			continue
+		}
+		data, err := p.Encode()
+		if err == nil {
+			err = store.SaveSnapshot(ctx, fence, journal.Snapshot{Seq: seq, Part: p.Name, State: data})
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	// A later part belongs to a save that runs at the same time.
+	return slices.DeleteFunc(stored, func(name string) bool { return used[name] || kb.PartRevision(name) > seq }), nil
+}
 
 // SnapshotPosition returns the position of a snapshot taken now. It requires [Core.AllCommitted].
 func (c *Core) SnapshotPosition() journal.Snapshot {
@@ -15,13 +88,10 @@ func (c *Core) SnapshotPosition() journal.Snapshot {
 }
 
 // save stores a snapshot. It runs on its own goroutine. A failure only slows the next load.
-func (c *Core) save(fence journal.Fence, snap journal.Snapshot, encode func() ([]byte, error), timeout time.Duration) {
+func (c *Core) save(fence journal.Fence, snap journal.Snapshot, state *Frozen, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	var err error
-	if snap.State, err = encode(); err == nil {
-		err = c.cfg.Store.SaveSnapshot(ctx, fence, snap)
-	}
+	err := state.Save(ctx, c.cfg.Store, fence, snap)
 	if err != nil {
 		c.Log().Warn("saving the snapshot failed", "error", err)
 	}
@@ -44,12 +114,12 @@ type saveSlots struct {
 // saveIfTime saves a snapshot that spares the next load only a few events. A node that stops may have
 // thousands of these. They take turns, so that they delay no larger snapshot and no release, and those
 // whose turn comes too late are skipped.
-func (c *Core) saveIfTime(fence journal.Fence, snap journal.Snapshot, encode func() ([]byte, error)) {
+func (c *Core) saveIfTime(fence journal.Fence, snap journal.Snapshot, state *Frozen) {
 	slots := &c.cfg.smallSaves
 	slots.once.Do(func() { slots.taken = make(chan struct{}, maxSmallSaves) })
 	select {
 	case slots.taken <- struct{}{}:
-		c.save(fence, snap, encode, HandOffSave)
+		c.save(fence, snap, state, HandOffSave)
 		<-slots.taken
 	case <-time.After(smallSaveWait):
 	}
@@ -60,10 +130,10 @@ func (c *Core) Checkpoint(every int64) {
 	if c.committed-c.snapshot < every || !c.AllCommitted() || c.phase != phaseActive {
 		return
 	}
-	if encode := c.grain.Freeze(); encode != nil {
+	if state := c.grain.Freeze(); state != nil {
 		snap := c.SnapshotPosition()
 		c.snapshot = snap.Seq // prevents concurrent saves; the next checkpoint makes up for a failure
-		go c.save(c.fence, snap, encode, loadTimeout)
+		go c.save(c.fence, snap, state, loadTimeout)
 	}
 }
 

@@ -109,17 +109,18 @@ func (b *base) countContent() *granaryv1.GetAnalyticsResponse {
 	var states [kb.StateDeleting + 1]granaryv1.StateCount
 	model := b.cfg.Models.Of(b.kb)
 	health := &granaryv1.IndexHealth{Model: model.Name()}
-	for d := range b.kb.Access.Visible {
+	for g := range b.kb.Access.VisibleGroups {
+		d := g.Sample
 		s := &states[d.State]
-		s.Documents++
-		s.SourceBytes += d.Source.Size
+		s.Documents += int64(g.Documents)
+		s.SourceBytes += g.SourceBytes
 		if !retrieval.IsSearchable(d) {
 			if d.State != kb.StateDeleting {
-				health.UnsearchableDocuments++
+				health.UnsearchableDocuments += int64(g.Documents)
 			}
 			continue
 		}
-		chunks := int64(d.Live.Chunks)
+		chunks := g.Chunks
 		s.Chunks += chunks
 		if model.IsInterim(d) {
 			health.InterimChunks += chunks

@@ -19,8 +19,9 @@ import (
 // Limits for one batch change, so that it does not block the mailbox for long. Each event repeats all metadata
 // of its document, which can be large.
 const (
-	maxChangedDocuments = 500
-	maxChangedBytes     = 2 << 20
+	maxChangedDocuments  = 500
+	maxExaminedDocuments = 10_000
+	maxChangedBytes      = 2 << 20
 )
 
 // decideAddDocuments adds all documents of a batch, or none.
@@ -112,8 +113,12 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
 	selected, out := lister.Select(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
-	var bytes int
+	var bytes, examined int
 	for d := range visit {
+		if examined++; examined > maxExaminedDocuments {
+			out.NextPageToken = wire.FormatPageToken("d", d.CreatedSeq-1)
+			break
+		}
 		if !selected(d) || !kbread.MatchesFilter(filter, d) {
 			continue
 		}

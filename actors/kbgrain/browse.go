@@ -84,7 +84,7 @@ func pageReply(g *kbGrain, out *granaryv1.ListDocumentsResponse, page kbread.Pag
 // newLister returns a lister for the current caller, for use until the next event.
 func newLister(g *kbGrain) *kbread.Lister {
 	hides, retention, now := g.kb.Access.Detached(), g.kb.Documents.Retention(), g.cfg.Now()
-	return &kbread.Lister{Docs: g.kb.Documents.Borrow(), State: g.visibleState,
+	return &kbread.Lister{Docs: g.kb.Documents.View(), State: g.visibleState,
 		Hides: func(d *kb.Document) bool { return hides(d) || retention.ExpiredAt(d, now) }}
 }
 

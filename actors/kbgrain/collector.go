@@ -16,7 +16,10 @@ import (
 const sweepTimeout = 10 * time.Second
 
 // sweepState records whether this activation has looked for the leftovers of earlier ones.
-type sweepState struct{ done bool }
+type sweepState struct {
+	done      bool
+	fromStart bool // there were none
+}
 
 func (s *sweepState) isDue(b *base) bool {
 	return !s.done && !b.Draining() && b.kb.Phase() == kb.PhaseActive
@@ -130,12 +133,17 @@ func (c *collector) notifyIfClean() {
 
 // discard makes one attempt to delete blobs that no document will ever claim. If it fails, the store collects
 // them within a day.
-func (c *collector) discard(blobs ...string) {
+func (c *collector) discard(blobs ...string) { c.discardUnlessIn(kb.View{}, blobs) }
+
+// discardUnlessIn is like discard, and keeps the blobs of some documents.
+func (c *collector) discardUnlessIn(docs kb.View, blobs []string) {
 	if c.Err() != nil || !c.Active() {
 		return
 	}
 	scope := c.scope()
-	c.tasks.run(func(ctx context.Context) error { return c.remove(ctx, scope, kb.Garbage{Blobs: blobs}) }, func(err error) {
+	c.tasks.run(func(ctx context.Context) error {
+		return c.remove(ctx, scope, kb.Garbage{Blobs: unreferenced(docs, blobs)})
+	}, func(err error) {
 		if err != nil {
 			c.Log().Warn("failed to delete unused blobs; they will be collected later", "error", err)
 		}
@@ -189,7 +197,7 @@ func (c *collector) sweep() {
 	}
 	docs, building := c.kb.Documents.View(), c.rebuilder.uncommittedAttempts()
 	var deleting []*kb.Document
-	scope, fence := c.scope(), c.Fence()
+	scope, fence, revision := c.scope(), c.Fence(), c.Head()
 	var garbage kb.Garbage
 	c.tasks.run(func(ctx context.Context) (err error) {
 		var keep map[string]bool
@@ -208,7 +216,7 @@ func (c *collector) sweep() {
 		}
 		c.state.done = true
 		c.eraser.requeue(deleting)
-		garbage.Blobs = unreferenced(c.kb.Documents.Borrow(), garbage.Blobs)
+		garbage.Blobs = unreferenced(c.kb.Documents.View().ChangedAfter(revision), garbage.Blobs)
 		c.collect(garbage)
 		c.eraser.startBatch()
 	})
@@ -221,7 +229,7 @@ func unreferenced(docs kb.View, blobs []string) (rest []string) {
 	}
 	blobs = slices.Compact(slices.Sorted(slices.Values(blobs)))
 	used := make([]bool, len(blobs))
-	for d := range docs.All {
+	for d := range docs.Scan {
 		for _, b := range sourcesOf(d) {
 			if at, found := slices.BinarySearch(blobs, b); found {
 				used[at] = true
@@ -257,9 +265,9 @@ func referencedAttempts(docs kb.View, building []string) (attempts map[string]bo
 	for _, a := range building {
 		attempts[a] = true
 	}
-	for d := range docs.All {
+	for d := range docs.Scan {
 		if d.State == kb.StateDeleting {
-			deleting = append(deleting, d)
+			deleting = append(deleting, docs.Get(d.ID))
 			for _, a := range d.Deletion().Garbage.Attempts {
 				attempts[a] = true // the eraser counts them for the receipt before it removes them
 			}

@@ -79,7 +79,7 @@ func (s *draftSessions) run(c grain.Call, m *nodev1.KnowledgeBaseCall, task draf
 // which happens if a draft outlives its commit.
 func (s *draftSessions) discardGarbage(d *drafts.Manager) {
 	if blobs := d.TakeGarbage(); len(blobs) > 0 {
-		s.collector.discard(unreferenced(s.kb.Documents.Borrow(), blobs)...)
+		s.collector.discardUnlessIn(s.kb.Documents.View(), blobs)
 	}
 }
 

@@ -1,7 +1,7 @@
 package kbgrain
 
 import (
-	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -32,11 +32,13 @@ type exports struct {
 // export is a view of the knowledge base at one revision. Sources that are replaced meanwhile are kept until it
 // ends. Sources of deleted documents are not, because erasure never waits for an export.
 type export struct {
-	docs   []*kb.Document
-	policy kb.Policy
-	pinned map[string]string // document id by blob
-	held   []string          // pinned blobs that have become garbage
-	timer  *time.Timer
+	docs    kb.View
+	visible func(sample *kb.Document) bool // when it began
+	expired func(*kb.Document) bool        // likewise
+	policy  kb.Policy
+	pinned  map[string]string // id by blob, of the documents that have changed since
+	held    []string          // pinned blobs that have become garbage
+	timer   *time.Timer
 
 	closed   map[string]bool // archives that could reveal text of their members
 	closedAt int64           // revision of the policy that closed is from
@@ -51,12 +53,10 @@ func (e *exports) has(id string) bool { return e.open[id] != nil }
 func (e *exports) begin() string {
 	id, now := uuid.NewString(), e.cfg.Now()
 	x := &export{pinned: make(map[string]string), policy: e.kb.Access.Policy(), closedAt: -1}
-	for d := range e.kb.Access.Visible {
-		if d.State != kb.StateDeleting && !e.kb.Documents.Expired(d, now) && !d.Source.Erased() {
-			x.docs = append(x.docs, d)
-			x.pinned[d.Source.Blob] = d.ID
-		}
-	}
+	hides, retention := e.kb.Access.Detached(), e.kb.Documents.Retention()
+	x.docs = e.kb.Documents.View()
+	x.visible = func(d *kb.Document) bool { return d.State != kb.StateDeleting && !hides(d) }
+	x.expired = func(d *kb.Document) bool { return retention.ExpiredAt(d, now) }
 	x.timer = time.AfterFunc(exportTimeout, func() { e.tasks.post(func() { e.end(id) }) })
 	if e.open == nil {
 		e.open = make(map[string]*export)
@@ -72,13 +72,29 @@ func (e *exports) page(id string, after int64, size int) (docs []*kb.Document, l
 	if revision := e.kb.Access.Policy().Revision; x.closedAt != revision {
 		x.closed, x.closedAt = e.kb.Access.UnexportableArchives(), revision
 	}
-	from, _ := slices.BinarySearchFunc(x.docs, after+1, func(d *kb.Document, seq int64) int { return cmp.Compare(d.CreatedSeq, seq) })
-	for bytes := 0; from < len(x.docs) && len(docs) < size && bytes <= maxRulePageBytes; from++ {
-		if d := x.docs[from]; !x.closed[d.ID] && !e.kb.Access.Hides(d) && !e.kb.Access.Hides(e.kb.Document(d.ID)) { // its rule may have changed since
+	bytes := 0
+	for d := range x.docs.Between(after+1, math.MaxInt64).Where(x.visible) {
+		switch {
+		case x.expired(d) || d.Source.Erased():
+		case len(docs) >= size || bytes > maxRulePageBytes:
+			return docs, false
+		case !x.closed[d.ID] && !e.kb.Access.Hides(d) && !e.kb.Access.Hides(e.kb.Document(d.ID)): // its rule may have changed since
 			docs, bytes = append(docs, d), bytes+e.ruleOf(id, d).Size()
 		}
 	}
-	return docs, from == len(x.docs)
+	return docs, true
+}
+
+// pinChanged pins the exported sources of the documents that a write changes.
+func (e *exports) pinChanged(w *grain.Write) {
+	for _, x := range e.open {
+		for _, effect := range w.Effects {
+			was, now := x.docs.Get(effect.DocumentID()), effect.After
+			if was != nil && now != nil && now.State != kb.StateDeleting && now.CreatedSeq == was.CreatedSeq && x.visible(was) {
+				x.pinned[was.Source.Blob] = was.ID
+			}
+		}
+	}
 }
 
 // ruleOf returns the lists that a document's rule had when an open export began.
@@ -87,7 +103,8 @@ func (e *exports) ruleOf(id string, d *kb.Document) *kb.AccessRule {
 }
 
 func (e *exports) hasAccessRules(id string) bool {
-	return slices.ContainsFunc(e.open[id].docs, func(d *kb.Document) bool { return d.SourceAccess() != nil })
+	x := e.open[id]
+	return x.docs.Count(func(d *kb.Document) bool { return x.visible(d) && d.SourceAccess() != nil }) > 0
 }
 
 // end closes an export and collects the garbage that it held.

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/vectorcheck"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -37,9 +39,9 @@ func (b *base) externalModels() []string {
 }
 
 // referencedPoints returns the attempts whose vectors the external store must keep. Previous versions are not among them.
-func (c *collector) referencedPoints() map[string]bool {
-	needed, _ := referencedAttempts(c.kb.Documents.Borrow(), c.rebuilder.uncommittedAttempts())
-	for d := range c.kb.Documents.All {
+func referencedPoints(docs kb.View, building []string) map[string]bool {
+	needed, _ := referencedAttempts(docs, building)
+	for d := range docs.Where(func(d *kb.Document) bool { return d.Past != nil }) {
 		for _, previous := range kb.GarbageBetween(d, d.WithoutHistory()).Attempts {
 			delete(needed, previous)
 		}
@@ -69,9 +71,12 @@ func (c *collector) sweepOrphans() {
 			return
 		}
 		// Every listed vector was written by a run that had started by then, so the state knows it now.
-		scan.Exclude(c.referencedPoints())
+		docs, building := c.kb.Documents.View(), c.rebuilder.uncommittedAttempts()
 		scan.Models = c.externalModels()
-		c.tasks.run(scan.Remove, finish)
+		c.tasks.run(func(ctx context.Context) error {
+			scan.Exclude(referencedPoints(docs, building))
+			return scan.Remove(ctx)
+		}, finish)
 	})
 }
 
@@ -113,15 +118,19 @@ func (g *kbGrain) check(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 // runCheck runs the steps of a check. Reindexing waits for a repair, which deletes the vectors of unused
 // models. Erasure waits too, because the repair would write erased vectors back.
-func (c *collector) runCheck(k *vectorcheck.Checker, documents func() []*kb.Document, done func(error)) {
+func (c *collector) runCheck(k *vectorcheck.Checker, documents func() kb.View, done func(error)) {
 	c.tasks.run(k.List, func(err error) {
 		if err := cmp.Or(err, c.kb.Exists()); err != nil {
 			done(err)
 			return
 		}
-		k.Compare(documents(), c.referencedPoints())
+		committed, decided, building := documents(), c.kb.Documents.View(), c.rebuilder.uncommittedAttempts()
+		reconcile := func(ctx context.Context) error {
+			k.Compare(slices.Collect(committed.Where(retrieval.IsSearchable)), referencedPoints(decided, building))
+			return k.Reconcile(ctx)
+		}
 		if !k.Repair {
-			c.tasks.run(k.Reconcile, done)
+			c.tasks.run(reconcile, done)
 			return
 		}
 		k.Models = c.externalModels()
@@ -129,7 +138,7 @@ func (c *collector) runCheck(k *vectorcheck.Checker, documents func() []*kb.Docu
 		end := c.cfg.Pipeline.Runs.Begin(k.Scope, ingest.AnyAttempt)
 		c.tasks.run(func(ctx context.Context) error {
 			defer end()
-			return k.Reconcile(ctx)
+			return reconcile(ctx)
 		}, func(err error) {
 			c.repairs--
 			done(err)

@@ -68,12 +68,7 @@ func (g *kbGrain) mayNeedBuilds() bool {
 		return true
 	}
 	model, vectors := g.servingModel(), g.kb.Generations.Serving().Vectors
-	for d := range g.kb.Documents.All {
-		if d.HasStaleVectors(model, vectors) {
-			return true
-		}
-	}
-	return false
+	return g.kb.Documents.View().Count(func(d *kb.Document) bool { return d.HasStaleVectors(model, vectors) }) > 0
 }
 
 // endRollbackWindow ends the previous generation once its time is up.

@@ -122,11 +122,11 @@ func (g *kbGrain) HandleFailure(system *actor.ActorSystem, supervisor actor.Supe
 func (g *kbGrain) Backlogged() bool { return g.work != nil && g.work.runner.isBacklogged() }
 
 // Restore implements [grain.Behavior]. It runs on the loading goroutine.
-func (g *kbGrain) Restore(snapshot []byte) (grain.State, error) {
+func (g *kbGrain) Restore(ctx context.Context, snapshot []byte) (grain.State, error) {
 	if len(snapshot) == 0 {
 		return kbState{KB: kb.New(g.ID().ID)}, nil
 	}
-	k, err := kb.Restore(g.ID().ID, snapshot)
+	k, err := grain.RestoreKB(ctx, g.cfg.Store, g.ID(), snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -136,18 +136,17 @@ func (g *kbGrain) Restore(snapshot []byte) (grain.State, error) {
 // Adopt implements [grain.Behavior].
 func (g *kbGrain) Adopt(s grain.State, counters []journal.Counter) {
 	g.kb, g.activatedAt, g.lastUse = s.(kbState).KB, g.cfg.Now(), lastUseOf(counters)
-	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{}
+	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{done: g.kb.WasSwept(), fromStart: g.kb.Revision() == 0}
 }
 
 // Freeze implements [grain.Behavior]. A deleted knowledge base needs no snapshot except that of its erasure.
-func (g *kbGrain) Freeze() func() ([]byte, error) {
+func (g *kbGrain) Freeze() *grain.Frozen {
 	if g.kb.Phase() == kb.PhaseDeleted {
 		return nil
 	}
-	if g.cfg.Upgraded() {
-		return g.kb.FreezePacked()
-	}
-	return g.kb.Freeze()
+	// New garbage needs an event, except that of a reindex.
+	swept := (g.sweep.done || g.sweep.fromStart) && !g.HasPendingWork() && g.kb.Generations.Building() == nil
+	return grain.FreezeKB(g.kb, g.cfg.Format(), swept)
 }
 
 // kbState adapts kb.KB to [grain.State].
@@ -173,15 +172,10 @@ func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 
 // applyToMany captures one effect for the event itself, and one for each document that it changed.
 func (s kbState) applyToMany(e journal.Event, ev kb.Event) error {
-	before := s.Documents.View()
-	err := s.Apply(e.Seq, e.Time, ev)
 	*s.capture = append(*s.capture, grain.Effect{Event: ev})
-	for was := range before.All {
-		if d := s.Document(was.ID); d != was {
-			*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: was, After: d})
-		}
-	}
-	return err
+	return s.ApplyToMany(e.Seq, e.Time, ev, func(old, now *kb.Document) {
+		*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: old, After: now})
+	})
 }
 
 // NeedsCounters implements [grain.State]. The last use of a knowledge base that expires when idle is a counter.

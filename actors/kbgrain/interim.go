@@ -59,11 +59,7 @@ func (r *rebuilder) visibleInterim(access *retrieval.Access) (out retrieval.Inte
 	if !access.Restricted {
 		return retrieval.Interim{Documents: int32(r.interimCount()), TimeLeft: r.interimTimeLeft()}
 	}
-	for d := range r.kb.Documents.All {
-		if model.IsInterim(d) && access.Allows(d) {
-			out.Documents++
-		}
-	}
+	out.Documents = int32(r.kb.Documents.View().Count(func(d *kb.Document) bool { return model.IsInterim(d) && access.Allows(d) }))
 	return out
 }
 

@@ -13,6 +13,8 @@ import (
 const (
 	// drainGrace is how long a drain waits for background tasks.
 	drainGrace = 200 * time.Millisecond
+	// maxReplayedEvents take a load about half a second.
+	maxReplayedEvents = 20_000
 	// diskFullPoll is the interval between checks whether a full disk has space again.
 	diskFullPoll = 2 * time.Second
 )
@@ -113,8 +115,12 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w.revisions.resumeUpTo(g.Committed())
 	w.notifier.flush()
 	g.startDue(ctx)
-	// The interval between snapshots grows with the knowledge base, because their cost does.
-	g.Checkpoint(1000 + int64(g.kb.Documents.Len())/2)
+	// The interval between snapshots grows with their cost, until they are stored page by page.
+	every := 1000 + int64(g.kb.Documents.Len())/2
+	if g.cfg.Format() >= kb.FormatFourth {
+		every = min(every, maxReplayedEvents)
+	}
+	g.Checkpoint(every)
 	g.leaveWhenDrained()
 }
 

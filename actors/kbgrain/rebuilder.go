@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -51,15 +52,20 @@ type builtMsg struct {
 	owner *rebuilder
 }
 
-// ensurePlan returns the plan. The first call scans all documents.
+// ensurePlan returns the plan.
 func (r *rebuilder) ensurePlan() *buildPlan {
 	if r.plan == nil {
 		r.plan = &buildPlan{runs: make(map[string]*ingest.Build), rechunked: make(map[string]*ingest.Rechunked)}
-		for d := range r.kb.Documents.All {
-			r.enqueue(d.ID, d)
-		}
+		r.enqueueAll()
 	}
 	return r.plan
+}
+
+func (r *rebuilder) enqueueAll() {
+	model, vectors, building := r.cfg.Models.Of(r.kb), r.kb.Generations.Serving().Vectors, r.kb.Generations.Building() != nil
+	for d := range r.kb.Documents.Where(func(d *kb.Document) bool { return d.HasStaleVectors(model.Name(), vectors) || building && d.Unbuilt() }) {
+		r.enqueue(strings.Clone(d.ID), d)
+	}
 }
 
 // enqueue puts a document into the queues that its state calls for. d is nil for a deleted document.
@@ -105,9 +111,7 @@ func (r *rebuilder) replan() {
 		}
 	}
 	b.serving, b.interim, b.next, b.retryAt, b.failures, b.waitReason = ingest.BuildQueue{}, ingest.BuildQueue{}, ingest.BuildQueue{}, time.Time{}, 0, ""
-	for d := range r.kb.Documents.All {
-		r.enqueue(d.ID, d)
-	}
+	r.enqueueAll()
 }
 
 // trackCommits updates the plan for committed writes. Events that change many documents lead to replan instead.

@@ -28,12 +28,9 @@ func (g *kbGrain) searchAccess(h *nodev1.Header) retrieval.Access {
 // countVisibleStale counts the documents that a search may show, and whose vectors are not from the serving model.
 func (b *base) countVisibleStale(access *retrieval.Access) (n int) {
 	model, vectors := b.cfg.Models.Of(b.kb), b.kb.Generations.Serving().Vectors
-	for d := range b.kb.Documents.All {
-		if d.HasStaleVectors(model.Name(), vectors) && !model.IsInterim(d) && access.Allows(d) {
-			n++
-		}
-	}
-	return n
+	return b.kb.Documents.View().Count(func(d *kb.Document) bool {
+		return d.HasStaleVectors(model.Name(), vectors) && !model.IsInterim(d) && access.Allows(d)
+	})
 }
 
 // restrictTotals replaces the totals of a knowledge base by those of the documents that the caller sees.
@@ -42,20 +39,21 @@ func (b *base) restrictTotals(out *granaryv1.KnowledgeBase) {
 	var searchable, stale, interim, built int64
 	model, vectors, changed := b.cfg.Models.Of(b.kb), b.kb.Generations.Serving().Vectors, b.kb.UpdatedAt()
 	out.ChunkCount, out.SourceBytes = 0, 0
-	for d := range b.kb.Access.Visible {
-		states[d.State]++
-		out.SourceBytes += d.Source.Size
-		if d.Updated.After(changed) {
-			changed = d.Updated
+	for g := range b.kb.Access.VisibleGroups {
+		d, n := g.Sample, int64(g.Documents)
+		states[d.State] += n
+		out.SourceBytes += g.SourceBytes
+		if g.Updated.After(changed) {
+			changed = g.Updated
 		}
 		if d.Live == nil || d.State == kb.StateDeleting {
 			continue
 		}
-		out.ChunkCount += int64(d.Live.Chunks)
-		searchable += countIf(d.Live.Embedded && d.Live.Chunks > 0)
-		stale += countIf(d.HasStaleVectors(model.Name(), vectors))
-		interim += countIf(model.IsInterim(d))
-		built += countIf(d.Next != nil)
+		out.ChunkCount += g.Chunks
+		searchable += n * countIf(d.Live.Embedded && d.Live.Chunks > 0)
+		stale += n * countIf(d.HasStaleVectors(model.Name(), vectors))
+		interim += n * countIf(model.IsInterim(d))
+		built += n * countIf(d.Next != nil)
 	}
 	out.ChangeTime, out.DocumentCounts = wire.Timestamp(changed), make(map[string]int64)
 	for state, n := range states {
@@ -93,8 +91,8 @@ func countIf(condition bool) int64 {
 // visibleHistory counts the previous versions of the documents that the caller sees.
 func visibleHistory(k *kb.KB) *granaryv1.History {
 	out := &granaryv1.History{OldestRevision: k.Versions.OldestRevision()}
-	for d := range k.Access.Visible {
-		if d.Past != nil {
+	for g := range k.Access.VisibleGroups {
+		if d := g.Sample; d.Past != nil { // such a document is its own group
 			out.FormerVersions += int64(len(d.Past.Versions))
 			out.FormerBytes += d.Stored() - d.Source.Stored()
 		}
@@ -108,10 +106,10 @@ func (b *base) countHidden(caller *nodev1.Header, u *nodev1.Use) {
 		return
 	}
 	b.kb.Access.As(b.readerOf(caller), func() {
-		for d := range b.kb.Documents.All {
-			if b.kb.Access.Hides(d) {
-				u.HiddenDocuments++
-				u.HiddenBytes += d.Stored()
+		for g := range b.kb.Documents.View().Groups {
+			if b.kb.Access.Hides(g.Sample) {
+				u.HiddenDocuments += int64(g.Documents)
+				u.HiddenBytes += g.Stored()
 			}
 		}
 	})

@@ -74,10 +74,7 @@ func (r *runner) close() {
 func (r *runner) resume() {
 	r.countQueue()
 	var paused []kb.Event
-	for d := range r.kb.Documents.All {
-		if !d.State.Pending() {
-			continue
-		}
+	for d := range r.kb.Documents.Where(func(d *kb.Document) bool { return d.State.Pending() }) {
 		r.enqueue(d.ID, ingest.LaneBulk)
 		if d.Running && r.cfg.Pipeline.Runs.WasInterrupted(d.Attempt) {
 			// The run ended with its activation, not with the process, so it does not count as a crash.

@@ -145,12 +145,13 @@ func (g *kbGrain) deferReply(send func(), after func(func())) {
 func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Write, error) {
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
-	policy := g.kb.Access.Policy()
+	policy, docs := g.kb.Access.Policy(), g.kb.Documents.View()
 	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, g.kb.WithMembers(events))
 	if err != nil {
 		return nil, err
 	}
-	wr.Effects, w.captured = w.captured, nil
+	wr.Before, wr.Effects, w.captured = &docs, w.captured, nil
+	w.exports.pinChanged(wr)
 	w.policies.track(policy, g.kb.Access.Policy(), g.Committed())
 	addUsage(wr, before, g.kb.InitialLoad())
 	w.notifier.track(wr)

@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -73,9 +74,10 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 	if view.HasLegacyTerms() {
 		return // the renewal starts a new pass
 	}
-	for _, doc := range b.ix.Docs.Range {
-		d := doc.(*kb.Document)
-		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || !HasVectors(d, b.ix.model) || d.Live.Language != embed.English || view.HasRescoringVectors(d.ID) {
+	for d := range b.ix.Docs.View().Where(func(d *kb.Document) bool {
+		return retrieval.IsSearchable(d) && HasVectors(d, b.ix.model) && d.Live.Language == embed.English
+	}) {
+		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || view.HasRescoringVectors(d.ID) || !b.isCurrent(d) {
 			continue
 		}
 		if err := b.embedDocument(ctx, d); err != nil {
@@ -141,8 +143,8 @@ func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
 
 // isCurrent reports whether searches still see the content that is being embedded.
 func (b *backfill) isCurrent(d *kb.Document) bool {
-	now, ok := b.ix.Docs.Load(d.ID)
-	return ok && keyOf(now.(*kb.Document), b.ix.model) == keyOf(d, b.ix.model)
+	now := b.ix.Docs.Load(d.ID)
+	return now != nil && keyOf(now, b.ix.model) == keyOf(d, b.ix.model)
 }
 
 // awaitIdleCPU waits until neither searches nor ingestion need the node's CPUs.
@@ -167,8 +169,7 @@ func (b *backfill) attach(d *kb.Document, s *search.Segment) {
 	if !b.m.applyBatch(ix, search.Batch{Revision: ix.engine.View().Revision(), Attach: []*search.Segment{s}}) {
 		return
 	}
-	current, _ := ix.Docs.Load(d.ID)
-	ix.engine.Describe(descriptionsOf([]*kb.Document{current.(*kb.Document)}))
+	ix.engine.Describe(map[string]search.Description{d.ID: descriptionOf(ix.Docs.Load(d.ID))})
 	ix.invalidateResults()
 	ix.changes++
 	ix.shards.markDirty(d.CreatedSeq)

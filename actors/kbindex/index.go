@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"granary.dev/granary/actors/grain"
@@ -23,13 +22,14 @@ type index struct {
 	model    *models.Model
 	engine   *search.Index // nil during the first load
 	ready    bool
-	loaded   map[string]segmentKey // by document id
-	cancel   context.CancelFunc    // cancels the load in progress
-	waiting  []func(error)         // searches that arrived during a load
-	searches atomic.Int32          // in progress
-	results  *cache.Group          // cached search results for the current content; nil: none yet
-	texts    *retrieval.TextCache  // nil: none yet
-	changes  int                   // documents changed since the last snapshot
+	loaded   contents
+	behind   map[string]*kb.Document // committed changes that the engine lacks, by id; nil for an erased document
+	cancel   context.CancelFunc      // cancels the load in progress
+	waiting  []func(error)           // searches that arrived during a load
+	searches atomic.Int32            // in progress
+	results  *cache.Group            // cached search results for the current content; nil: none yet
+	texts    *retrieval.TextCache    // nil: none yet
+	changes  int                     // documents changed since the last snapshot
 
 	segments    map[segmentKey]*search.Segment // built by runs, not committed yet
 	chunked     map[string]*ingest.Chunked     // by attempt: documents that may have to wait for their vectors
@@ -58,7 +58,7 @@ func keyOf(d *kb.Document, model *models.Model) segmentKey {
 func HasVectors(d *kb.Document, model *models.Model) bool { return keyOf(d, model).model != "" }
 
 func newIndex(model *models.Model, vectors string) *index {
-	return &index{Index: retrieval.Index{Model: model.Name(), Vectors: vectors, Docs: &sync.Map{}}, model: model,
+	return &index{Index: retrieval.Index{Model: model.Name(), Vectors: vectors, Docs: new(retrieval.Documents)}, model: model, behind: make(map[string]*kb.Document),
 		segments: make(map[segmentKey]*search.Segment), chunked: make(map[string]*ingest.Chunked), cancel: func() {}}
 }
 
@@ -94,33 +94,18 @@ func (ix *index) invalidateResults() {
 	ix.results = nil
 }
 
-// catchUp adds to b the changes that were committed during a load. It reports whether chunk rows must be
-// read for some of them. Runs hand over their segments, so the index becomes ready even under steady ingestion.
-func (ix *index) catchUp(b *search.Batch, wanted []*kb.Document) (missing bool) {
-	for _, d := range wanted {
-		missing = ix.addLive(b, d) || missing
-	}
-	b.Remove = append(b.Remove, removeUnwanted(ix.loaded, wanted)...)
-	return missing
-}
-
-// collectChanges returns the final state of each document that the commits changed. It hides removed
-// documents immediately, also from searches that are running on an older view.
-func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
-	changed := make(map[string]*kb.Document)
+// collectChanges notes the final state of each document that the commits changed.
+func (ix *index) collectChanges(done []*grain.Write) {
 	for _, wr := range done {
 		for _, e := range wr.Effects {
 			id := e.DocumentID()
 			if id == "" {
 				continue
 			}
-			changed[id] = e.After
+			ix.behind[id] = e.After
 			ix.texts.Remove(e.Before)
 			if retrieval.IsSearchable(e.Before) && e.After != nil && e.Before.Access() != e.After.Access() {
 				ix.RuleChanges.Add(1)
-			}
-			if !retrieval.IsSearchable(e.After) {
-				ix.Docs.Delete(id)
 			}
 			if e.Before != nil && (e.After == nil || e.After.Attempt != e.Before.Attempt) {
 				for _, model := range [...]string{"", ix.Model, ix.model.InterimName(), e.Before.Model} {
@@ -130,17 +115,14 @@ func (ix *index) collectChanges(done []*grain.Write) map[string]*kb.Document {
 			}
 		}
 	}
-	return changed
 }
 
 // addChange adds a document's new state to b. It reports whether the document's rows must be read.
 func (ix *index) addChange(b *search.Batch, id string, d *kb.Document) (missing bool) {
 	if !retrieval.IsSearchable(d) {
-		if _, ok := ix.loaded[id]; ok {
+		if ix.loaded.remove(id) {
 			b.Remove = append(b.Remove, id)
-			delete(ix.loaded, id)
 		}
-		ix.Docs.Delete(id)
 		return false
 	}
 	return ix.addLive(b, d)
@@ -153,13 +135,13 @@ func (ix *index) addLive(b *search.Batch, d *kb.Document) (missing bool) {
 	s := ix.segments[key]
 	delete(ix.segments, key)
 	switch {
-	case ix.loaded[d.ID] == key:
+	case ix.loaded.has(d.ID, key):
 		return false
 	case s == nil:
 		return true
 	}
 	b.AddDocument(s, d.ID)
-	ix.loaded[d.ID] = key
+	ix.loaded.set(d.ID, key)
 	ix.shards.markDirty(d.CreatedSeq)
 	if key.model != "" {
 		delete(ix.segments, segmentKey{attempt: key.attempt})
@@ -193,35 +175,16 @@ func (ix *index) close() {
 	}
 }
 
-func storeDocuments(byID *sync.Map, docs []*kb.Document) *sync.Map {
-	for _, d := range docs {
-		byID.Store(d.ID, d)
-	}
-	return byID
-}
-
-// descriptionsOf returns the names, dates and metadata that searches see, by document id.
-func descriptionsOf(docs []*kb.Document) map[string]search.Description {
-	out := make(map[string]search.Description, len(docs))
-	for _, d := range docs {
-		out[d.ID] = search.Description{Version: d.Live.Version, Name: d.Name, Date: d.OwnDate(&d.Live.Content), Metadata: d.Metadata, Types: d.Types}
-	}
-	return out
-}
-
-// changedSince returns the documents that differ from an earlier list. Both lists are in order of creation.
-func changedSince(docs, since []*kb.Document) (out []*kb.Document) {
-	for _, d := range docs {
-		for len(since) > 0 && since[0].CreatedSeq < d.CreatedSeq {
-			since = since[1:]
-		}
-		if len(since) == 0 || since[0] != d {
-			out = append(out, d)
-		}
-	}
-	return out
-}
-
 func corruptError(document string, key segmentKey) error {
 	return fmt.Errorf("%w: chunks of document %s, attempt %s", journal.ErrCorrupt, document, key.attempt)
+}
+
+// hasSegment reports whether the index has the content that a run's segment was kept for.
+func (ix *index) hasSegment(key segmentKey, s *search.Segment) bool {
+	for id, attempt := range s.Attempts {
+		if attempt == key.attempt {
+			return ix.loaded.has(id, key)
+		}
+	}
+	return false
 }

@@ -2,6 +2,7 @@ package kbindex
 
 import (
 	"context"
+	"iter"
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/domain/journal"
@@ -16,7 +17,7 @@ type loader struct {
 	id              journal.Identity
 	scope           journal.Scope
 	fence           journal.Fence
-	wanted          []*kb.Document
+	wanted          selection
 	revision        uint64
 	externalVectors bool                // the index holds interim vectors only
 	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
@@ -26,7 +27,7 @@ type loader struct {
 
 	// Inputs that the load updates. If engine is nil, the load creates both.
 	engine *search.Index
-	loaded map[string]segmentKey
+	loaded contents
 	shards shardState
 
 	// Results.
@@ -36,56 +37,28 @@ type loader struct {
 }
 
 // newLoader returns a loader of the given documents at the committed revision.
-func (m *Manager) newLoader(model *models.Model, wanted []*kb.Document) *loader {
+func (m *Manager) newLoader(model *models.Model, wanted selection) *loader {
 	return &loader{cfg: m.cfg, model: model, id: m.core.ID(), scope: m.scope(), fence: m.core.Fence(),
 		wanted: wanted, revision: uint64(m.core.Committed())}
 }
 
 func (l *loader) run(ctx context.Context) error {
-	described := descriptionsOf(l.wanted) // overlaps with an early read of the snapshot
 	if l.engine == nil {
 		if err := l.restore(ctx); err != nil {
 			return err
 		}
 	}
-	l.batch = search.Batch{Revision: l.revision}
-	if err := l.addMissing(ctx); err != nil {
+	missing, unwanted := l.wanted.compare(l.engine, l.loaded, l.model)
+	l.engine.DeferMerges(false)
+	l.batch = search.Batch{Revision: l.revision, Remove: unwanted}
+	if err := l.addMissing(ctx, missing); err != nil {
 		return err
 	}
-	if len(l.corrupt) > 0 || len(l.loaded) != len(l.wanted) { // otherwise it has exactly the wanted ones
-		l.batch.Remove = removeUnwanted(l.loaded, l.wanted)
+	for _, id := range unwanted {
+		l.loaded.remove(id)
 	}
-	l.changes += len(l.batch.Remove)
-	if err := l.engine.Apply(search.Batch{Revision: l.revision, Remove: l.batch.Remove}); err != nil {
-		return err
-	}
-	// Names and metadata may have changed since a snapshot or a segment was made.
-	l.engine.Describe(described)
-	return nil
-}
-
-// removeUnwanted deletes the documents that are not wanted from loaded, and returns their ids.
-func removeUnwanted(loaded map[string]segmentKey, wanted []*kb.Document) (ids []string) {
-	others := len(loaded)
-	for _, d := range wanted {
-		if _, ok := loaded[d.ID]; ok {
-			others--
-		}
-	}
-	if others == 0 {
-		return nil
-	}
-	want := make(map[string]bool, len(wanted))
-	for _, d := range wanted {
-		want[d.ID] = true
-	}
-	for id := range loaded {
-		if !want[id] {
-			ids = append(ids, id)
-			delete(loaded, id)
-		}
-	}
-	return ids
+	l.changes += len(unwanted)
+	return l.engine.Apply(search.Batch{Revision: l.revision, Remove: unwanted})
 }
 
 // segmentChunks is how many chunk rows go into one segment.
@@ -93,14 +66,11 @@ const segmentChunks = 8192
 
 // addMissing reads the documents that the index lacks. It adds each segment immediately, so that the segment
 // counts against the node's memory cap and can spill to disk.
-func (l *loader) addMissing(ctx context.Context) error {
+func (l *loader) addMissing(ctx context.Context, missing iter.Seq[*kb.Document]) error {
 	l.corrupt = make(map[string]segmentKey)
 	var docs []*kb.Document
 	chunks := 0
-	for _, d := range l.wanted {
-		if l.loaded[d.ID] == keyOf(d, l.model) {
-			continue
-		}
+	for d := range missing {
 		docs = append(docs, d)
 		l.shards.markDirty(d.CreatedSeq)
 		if chunks += d.Live.Chunks; chunks >= segmentChunks {
@@ -114,6 +84,7 @@ func (l *loader) addMissing(ctx context.Context) error {
 }
 
 func (l *loader) addSegment(ctx context.Context, missing []*kb.Document) error {
+	known := len(l.loaded)
 	docs, err := l.readDocuments(ctx, missing)
 	if err != nil || len(docs) == 0 {
 		return err
@@ -128,7 +99,11 @@ func (l *loader) addSegment(ctx context.Context, missing []*kb.Document) error {
 		l.batch.Add = append(l.batch.Add, s)
 	}
 	l.engine.Touch()
-	return l.engine.Apply(search.Batch{Revision: view.Revision(), Add: []*search.Segment{s}})
+	b := search.Batch{Revision: view.Revision(), Add: []*search.Segment{s}}
+	if len(l.loaded) == known+len(docs) { // none replaces another
+		b.Add, b.Append = nil, b.Add
+	}
+	return l.engine.Apply(b)
 }
 
 // earlyRead is a snapshot that is read while the grain still loads its state. For a large knowledge base the

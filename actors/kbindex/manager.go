@@ -111,32 +111,14 @@ func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
 	}
 }
 
-// Documents returns the committed documents that searches should see, in order of creation.
-func (m *Manager) Documents() []*kb.Document { return m.committedDocuments(retrieval.IsSearchable) }
-
-// committedDocuments returns the matching documents as last committed. match receives nil for a document
-// whose creation is not committed yet.
-func (m *Manager) committedDocuments(match func(*kb.Document) bool) []*kb.Document {
-	changing := make(map[string]*kb.Document)
+// Documents returns the documents as last committed.
+func (m *Manager) Documents() kb.View {
 	for _, wr := range m.core.Uncommitted() {
-		for _, e := range wr.Effects {
-			if id := e.DocumentID(); id != "" {
-				if _, seen := changing[id]; !seen {
-					changing[id] = e.Before
-				}
-			}
+		if wr.Before != nil {
+			return *wr.Before
 		}
 	}
-	var out []*kb.Document
-	for d := range m.host.State().Documents.All {
-		if committed, ok := changing[d.ID]; ok {
-			d = committed
-		}
-		if match(d) {
-			out = append(out, d)
-		}
-	}
-	return out
+	return m.host.State().Documents.View()
 }
 
 // Drop frees all indexes. The next search loads the serving index again.

@@ -3,6 +3,7 @@ package kbindex
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -100,23 +101,29 @@ func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayInde
 func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
 	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Serving: &m.serving.Index,
 		Revision: o.key.revision, Searches: &o.searches, Docs: make(map[string]*kb.Document), Done: make(chan struct{})}}
-	l := m.newLoader(o.ix.model, nil)
+	l := m.newLoader(o.ix.model, selection{})
 	if o.key.generation != 0 {
-		l.wanted, l.externalVectors = m.documentsIn(gen), o.ix.Vectors != ""
+		all := m.documentsIn(gen)
+		for d := range all.of(all.view.All) {
+			v.Docs[d.ID] = d
+		}
+		l.externalVectors = o.ix.Vectors != ""
 	} else {
 		l.revision = uint64(o.key.revision)
-		for _, d := range m.committedDocuments(func(d *kb.Document) bool { return d != nil && d.Shown > o.key.revision }) {
-			v.Hidden = append(v.Hidden, d.ID)
-			if past := d.AsOf(o.key.revision); retrieval.IsSearchable(past) {
-				l.wanted = append(l.wanted, past)
+		for d := range m.Documents().ChangedAfter(o.key.revision).All {
+			if d.Shown > o.key.revision {
+				v.Hidden = append(v.Hidden, d.ID)
+				if past := d.AsOf(o.key.revision); retrieval.IsSearchable(past) {
+					v.Docs[d.ID] = past
+				}
 			}
 		}
 	}
 	if l.model.Rescorer != nil && o.ix.Vectors == "" {
 		l.rescored = v.base
 	}
-	for _, d := range l.wanted {
-		if v.Docs[d.ID] = d; d.Live.Embedded && !HasVectors(d, o.ix.model) {
+	for _, d := range v.Docs {
+		if d.Live.Embedded && !HasVectors(d, o.ix.model) {
 			v.KeywordOnly = append(v.KeywordOnly, d)
 		}
 	}
@@ -134,7 +141,7 @@ func (v *overlayView) load(l *loader, previous *overlayView) {
 			return
 		}
 	}
-	l.engine, l.loaded = o.ix.engine, o.ix.loaded
+	l.engine, l.loaded, l.wanted.view = o.ix.engine, o.ix.loaded, kb.ViewOf(maps.Values(v.Docs))
 	err := l.run(o.ctx)
 	o.ix.engine, o.ix.loaded = l.engine, l.loaded
 	if err != nil || len(l.corrupt) > 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/search"
 )
 
@@ -35,7 +36,7 @@ func (m *Manager) startRenewal(ix *index) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ix.renewal = &renewal{cancel: cancel}
-	l := m.newLoader(m.servingModel(), m.Documents())
+	l := m.newLoader(m.servingModel(), selection{view: m.Documents()})
 	l.externalVectors, l.rescored = ix.Vectors != "", ix.engine.View()
 	go func() {
 		err := l.run(ctx)
@@ -65,7 +66,11 @@ func (m *Manager) finishRenewal(ix *index, l *loader, err error) {
 		return
 	}
 	if err == nil {
-		renewed.Describe(descriptionsOf(changedSince(m.Documents(), l.wanted)))
+		changed := make(map[string]search.Description)
+		for d := range m.Documents().ChangedAfter(int64(l.revision)).Where(retrieval.IsSearchable) {
+			changed[d.ID] = descriptionOf(d)
+		}
+		renewed.Describe(changed)
 		err = ix.engine.ReplaceWith(renewed)
 	}
 	if err != nil {

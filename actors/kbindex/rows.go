@@ -35,7 +35,8 @@ func (l *loader) readDocuments(ctx context.Context, docs []*kb.Document) ([]sear
 				return nil, err
 			}
 		}
-		out, l.loaded[d.ID] = append(out, doc), keyOf(d, l.model)
+		out = append(out, doc)
+		l.loaded.set(d.ID, keyOf(d, l.model))
 	}
 	return out, nil
 }

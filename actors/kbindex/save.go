@@ -125,7 +125,7 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 }
 
 func (m *Manager) write(s *saveJob) {
-	fence, view, header := m.core.Fence(), s.ix.engine.View(), headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded)
+	fence, view, header := m.core.Fence(), s.ix.engine.View(), headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded, s.ix.engine.View().Attempts)
 	s.changes = s.ix.changes
 	go func() {
 		began := time.Now()

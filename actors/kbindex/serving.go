@@ -3,7 +3,7 @@ package kbindex
 import (
 	"context"
 	"errors"
-	"sync"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -20,7 +20,8 @@ func (m *Manager) Load() {
 	m.dropIfUnreadable()
 	if m.serving == nil {
 		m.serving = newIndex(m.servingModel(), m.host.State().Generations.Serving().Vectors)
-		m.startLoad(true)
+		m.serving.Docs.Store(m.Documents())
+		m.startLoad(selection{view: m.Documents()})
 	}
 	if m.serving.engine != nil {
 		m.serving.engine.Touch()
@@ -79,27 +80,23 @@ func (m *Manager) Chunks(attempt string) *ingest.Chunked {
 	return m.serving.chunked[attempt]
 }
 
-// startLoad brings the serving index up to the committed state, on a goroutine of its own.
-func (m *Manager) startLoad(first bool) {
+// startLoad adds committed documents to the serving index, on a goroutine of its own.
+func (m *Manager) startLoad(wanted selection) {
 	ix := m.serving
 	ctx, cancel := context.WithCancel(context.Background())
-	ix.cancel = cancel
-	l := m.newLoader(ix.model, m.Documents())
+	ix.cancel, ix.ready = cancel, false
+	l := m.newLoader(ix.model, wanted)
 	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
 	l.shards.inUse = ix.shards.inUse
-	l.useSnapshot, l.early = first && m.host.State().UID() != "", m.takeEarly()
+	l.useSnapshot, l.early = ix.engine == nil && m.host.State().UID() != "", m.takeEarly()
 	go func() {
-		var docs *sync.Map
-		if first { // on later loads, running searches read the existing map
-			docs = storeDocuments(new(sync.Map), l.wanted)
-		}
 		err := l.run(ctx)
-		m.send(func(ctx actor.Context) { m.finishLoad(ctx, ix, l, docs, err) })
+		m.send(func(ctx actor.Context) { m.finishLoad(ctx, ix, l, err) })
 	}()
 }
 
-// finishLoad takes the result of a load. docs has the loaded documents by id, for a first load only.
-func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, docs *sync.Map, err error) {
+// finishLoad takes the result of a load.
+func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, err error) {
 	if m.serving != ix {
 		if l.engine != nil {
 			go l.engine.Close()
@@ -123,31 +120,18 @@ func (m *Manager) finishLoad(ctx actor.Context, ix *index, l *loader, docs *sync
 		m.Drop() // fails the waiting searches with a retryable error
 		return
 	}
-	m.activate(ix, l, docs)
+	m.activate(ix, l)
 }
 
 // activate applies what was committed during a load. It then makes the index ready, or loads what is missing.
-func (m *Manager) activate(ix *index, l *loader, docs *sync.Map) {
-	wanted, missing := l.wanted, false
-	b := search.Batch{Revision: uint64(m.core.Committed())}
-	changed := b.Revision != l.batch.Revision || len(l.corrupt)+len(ix.segments) > 0
-	if changed {
-		wanted = m.Documents()
-		missing = ix.catchUp(&b, wanted)
+func (m *Manager) activate(ix *index, l *loader) {
+	for id := range l.corrupt {
+		ix.behind[id] = ix.Docs.Load(id)
 	}
-	ix.renewal.record(l.batch, b)
-	m.applyBatch(ix, b)
-	ix.engine.Describe(descriptionsOf(changedSince(wanted, l.wanted)))
-	// Documents read from rows count as changes. Otherwise every activation would read them again.
-	ix.changes += l.changes + b.Changes()
-	if missing {
-		m.startLoad(false)
+	ix.renewal.record(l.batch)
+	ix.changes += l.changes // otherwise every activation would read these rows again
+	if !m.catchUp(ix) {
 		return
-	}
-	if docs != nil && !changed {
-		ix.Docs = docs
-	} else {
-		storeDocuments(ix.Docs, wanted)
 	}
 	ix.invalidateResults()
 	ix.engine.Touch()
@@ -173,31 +157,35 @@ func (m *Manager) ApplyCommits(done []*grain.Write) {
 func (m *Manager) updateServing(done []*grain.Write) {
 	ix := m.serving
 	defer ix.invalidateResults()
-	changed := ix.collectChanges(done)
-	if !ix.ready {
-		return
+	if ix.collectChanges(done); !ix.ready {
+		ix.Docs.Store(m.Documents()) // hides removed documents from searches that are still running
+	} else if m.catchUp(ix) {
+		m.startBackfill()
 	}
-	b := search.Batch{Revision: uint64(m.core.Committed())}
-	missing := false
-	for id, d := range changed {
-		missing = ix.addChange(&b, id, d) || missing
-	}
-	ix.renewal.record(b)
-	m.applyBatch(ix, b)
-	var searchable []*kb.Document
-	for id, d := range changed {
+}
+
+// catchUp applies the changes that the serving index is behind by, and reports whether it has all of them. Otherwise it
+// starts reading rows. Runs hand over their segments, so the index becomes ready even under steady ingestion.
+func (m *Manager) catchUp(ix *index) (complete bool) {
+	b, described := search.Batch{Revision: uint64(m.core.Committed())}, make(map[string]search.Description)
+	var missing []*kb.Document
+	for id, d := range ix.behind {
+		if ix.addChange(&b, id, d) {
+			missing = append(missing, d)
+		}
 		if retrieval.IsSearchable(d) {
-			ix.Docs.Store(id, d)
-			searchable = append(searchable, d)
+			described[id] = descriptionOf(d)
 		}
 	}
-	ix.engine.Describe(descriptionsOf(searchable))
-	ix.changes += b.Changes()
-	if missing { // a segment was built before this index existed, so its rows must be read
-		ix.ready = false
-		m.startLoad(false)
+	ix.behind = make(map[string]*kb.Document)
+	ix.renewal.record(b)
+	m.applyBatch(ix, b)
+	ix.Docs.Store(m.Documents())
+	ix.engine.Describe(described)
+	if ix.changes += b.Changes(); len(missing) > 0 {
+		m.startLoad(selection{view: kb.ViewOf(slices.Values(missing)), partial: true})
 	}
-	m.startBackfill()
+	return len(missing) == 0
 }
 
 // applyBatch applies a batch to an index and reports success. It logs a failure.

@@ -3,6 +3,7 @@ package kbindex
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -72,17 +73,12 @@ func (m *Manager) CancelPrepare(err error) {
 }
 
 // documentsIn returns the searchable documents as they will be when a generation serves.
-func (m *Manager) documentsIn(gen kb.Generation) []*kb.Document {
-	docs, serving := m.Documents(), m.host.State().Generations.Serving()
-	previous := m.host.State().Generations.Former()
-	for i, d := range docs {
-		if previous != nil && previous.ID == gen.ID {
-			docs[i] = d.RolledBack(serving)
-		} else {
-			docs[i] = d.Promoted()
-		}
+func (m *Manager) documentsIn(gen kb.Generation) selection {
+	s, serving := selection{view: m.Documents(), rewrite: (*kb.Document).Promoted}, m.host.State().Generations.Serving()
+	if previous := m.host.State().Generations.Former(); previous != nil && previous.ID == gen.ID {
+		s.rewrite = func(d *kb.Document) *kb.Document { return d.RolledBack(serving) }
 	}
-	return docs
+	return s
 }
 
 func (m *Manager) loadShadow(s *generationIndex) {
@@ -111,9 +107,12 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 		m.core.LoseOwnership(ctx)
 		return
 	}
-	behind := false
-	for _, d := range m.documentsIn(s.generation) {
-		if key := keyOf(d, s.ix.model); s.ix.loaded[d.ID] != key {
+	behind, wanted := false, m.documentsIn(s.generation)
+	if len(l.corrupt) == 0 {
+		wanted.view = wanted.view.ChangedAfter(int64(l.revision))
+	}
+	for d := range wanted.of(wanted.view.Scan) {
+		if key := keyOf(d, s.ix.model); !s.ix.loaded.has(d.ID, key) {
 			behind = true
 			if err == nil && l.corrupt[d.ID] == key {
 				err = corruptError(d.ID, key)
@@ -148,20 +147,21 @@ func (m *Manager) promoteShadow(done []*grain.Write) bool {
 		next.Docs, next.segments, next.chunked, next.chunkedRows = old.Docs, old.segments, old.chunked, old.chunkedRows
 		next.waiting, old.waiting = old.waiting, nil
 	}
-	b := search.Batch{Revision: uint64(m.core.Committed())}
-	wanted := m.Documents()
-	missing := next.catchUp(&b, wanted)
-	m.applyBatch(next, b)
-	next.engine.Describe(descriptionsOf(wanted))
-	storeDocuments(next.Docs, wanted)
+	missing, unwanted := selection{view: m.Documents()}.compare(next.engine, next.loaded, next.model)
+	for d := range missing {
+		next.behind[d.ID] = d
+	}
+	for _, id := range unwanted {
+		next.behind[id] = nil
+	}
+	maps.DeleteFunc(next.segments, next.hasSegment)
+	next.ready = m.catchUp(next)
 	next.changes++                // the snapshot is that of the previous generation
 	m.snapshots.needsPurge = true // documents may have been erased while this index did not serve
 	if old != nil {
 		m.demote(old)
 	}
-	next.ready = !missing
-	if missing {
-		m.startLoad(false)
+	if !next.ready {
 		return true
 	}
 	notifyAll(&next.waiting, nil)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -71,25 +70,6 @@ func (m *Manager) usesShards(ix *index) bool {
 	return ix.shards.inUse || len(ix.loaded) >= m.cfg.largeIndex() && m.cfg.Format() >= kb.FormatFourth
 }
 
-// EraseStored deletes whatever the stored index has of some documents. It runs off the mailbox, after the save that was in
-// progress when they were deleted. Call [Manager.MarkErased] afterwards.
-func (m *Manager) EraseStored(ctx context.Context, fence journal.Fence, docs []*kb.Document) error {
-	if err := m.cfg.Store.SaveIndex(ctx, fence, nil); err != nil {
-		return err
-	}
-	shards, err := m.cfg.listShards(ctx, fence.Identity)
-	var change journal.ShardChange
-	for _, s := range shards {
-		if slices.ContainsFunc(docs, func(d *kb.Document) bool { return s.first <= d.CreatedSeq && d.CreatedSeq <= s.last }) {
-			change.Remove = append(change.Remove, s.name())
-		}
-	}
-	if err != nil || len(change.Remove) == 0 {
-		return err
-	}
-	return m.cfg.Store.ChangeIndexShards(ctx, fence, change)
-}
-
 // readShards adds the usable shards to the loader's empty index.
 func (l *loader) readShards(ctx context.Context) error {
 	shards, err := l.cfg.listShards(ctx, l.id)
@@ -101,7 +81,8 @@ func (l *loader) readShards(ctx context.Context) error {
 		return err
 	}
 	defer decoder.Close()
-	l.shards.inUse, l.loaded = true, make(map[string]segmentKey, len(l.wanted))
+	l.shards.inUse, l.loaded = true, make(contents, l.wanted.view.Len())
+	l.engine.DeferMerges(true)
 	var b search.Batch
 	for i, stored := range shards {
 		switch s, err := l.readShard(ctx, decoder, stored); {
@@ -124,27 +105,30 @@ func (l *loader) readShards(ctx context.Context) error {
 }
 
 func (l *loader) readShard(ctx context.Context, r *zstd.Decoder, stored shard) (*search.Segment, error) {
-	packed, err := l.cfg.Store.OpenIndex(ctx, l.id.Shard(stored.name()))
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = packed.Close() }() // read-only
-	if err := r.Reset(packed); err != nil {
-		return nil, err
-	}
-	h, err := readSnapshotHeader(r)
+	h, s, err := l.cfg.openShard(ctx, r, l.id, stored)
 	if err != nil || !l.matches(h) {
 		return nil, cmp.Or(err, journal.ErrNotFound)
 	}
-	s, err := search.ReadSegment(r)
-	if err != nil {
-		return nil, err
-	}
 	for id := range s.Attempts {
-		if _, twice := l.loaded[id]; twice {
+		if _, twice := l.loaded[hashID(id)]; twice {
 			return nil, fmt.Errorf("%w: document %s is in two shards", journal.ErrCorrupt, id)
 		}
 	}
 	l.recordLoaded(s.Attempts, h)
 	return s, nil
+}
+
+func (c *Config) openShard(ctx context.Context, r *zstd.Decoder, id journal.Identity, stored shard) (h snapshotHeader, s *search.Segment, err error) {
+	packed, err := c.Store.OpenIndex(ctx, id.Shard(stored.name()))
+	if err != nil {
+		return h, nil, err
+	}
+	defer func() { _ = packed.Close() }() // read-only
+	if err := r.Reset(packed); err != nil {
+		return h, nil, err
+	}
+	if h, err = readSnapshotHeader(r); err == nil {
+		s, err = search.ReadSegment(r)
+	}
+	return h, s, err
 }

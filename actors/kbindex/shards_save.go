@@ -32,7 +32,7 @@ var errInterrupted = errors.New("the save was interrupted")
 // writeShards saves the changes of an index. The first save of an index that had one snapshot writes all shards.
 func (m *Manager) writeShards(s *saveJob) {
 	ix := s.ix
-	w := &shardWriter{loader: m.newLoader(ix.model, nil), docs: m.host.State().Documents.View(), stop: &s.interrupted}
+	w := &shardWriter{loader: m.newLoader(ix.model, selection{}), docs: m.Documents(), stop: &s.interrupted}
 	w.externalVectors = ix.Vectors != ""
 	if view := ix.engine.View(); view.UsesRescoringModel() {
 		w.rescored = view
@@ -58,7 +58,7 @@ func (m *Manager) writeShards(s *saveJob) {
 func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64, err error) {
 	dirty := slices.Compact(slices.Sorted(slices.Values(state.dirty)))
 	if !state.inUse {
-		for d := range w.docs.All {
+		for d := range w.docs.Scan {
 			dirty = append(dirty, d.CreatedSeq)
 		}
 	}
@@ -128,20 +128,19 @@ func (w *shardWriter) write(ctx context.Context, s shard, docs []*kb.Document) e
 	if w.stop.Load() {
 		return errInterrupted
 	}
-	w.loaded, w.corrupt = make(map[string]segmentKey, len(docs)), make(map[string]segmentKey) // a load reads the corrupt ones again
-	contents, err := w.readDocuments(ctx, docs)
+	w.loaded, w.corrupt = make(contents, len(docs)), make(map[string]segmentKey) // a load reads the corrupt ones again
+	read, err := w.readDocuments(ctx, docs)
 	if err != nil {
 		return err
 	}
-	head, err := headerOf(w.scope.UID, w.model, w.externalVectors, w.loaded).encode()
+	segment, err := search.BuildShard(read)
 	if err != nil {
 		return err
 	}
-	plain := bytes.NewBuffer(head)
-	if err := search.WriteSegment(plain, contents); err != nil {
+	change := journal.ShardChange{Name: s.name()}
+	if change.Data, err = encodeShard(w.encoder, headerOf(w.scope.UID, w.model, w.externalVectors, w.loaded, segment.Attempts), segment); err != nil {
 		return err
 	}
-	change := journal.ShardChange{Name: s.name(), Data: w.encoder.EncodeAll(plain.Bytes(), nil)}
 	w.stored = slices.DeleteFunc(w.stored, func(old shard) bool {
 		overlaps := old.first <= s.last && s.first <= old.last
 		if overlaps {
@@ -152,4 +151,14 @@ func (w *shardWriter) write(ctx context.Context, s shard, docs []*kb.Document) e
 	w.stored = append(w.stored, s)
 	slices.SortFunc(w.stored, func(a, b shard) int { return cmp.Compare(a.first, b.first) })
 	return w.cfg.Store.ChangeIndexShards(ctx, w.fence, change)
+}
+
+func encodeShard(encoder *zstd.Encoder, h snapshotHeader, s *search.Segment) ([]byte, error) {
+	head, err := h.encode()
+	if err != nil {
+		return nil, err
+	}
+	plain := bytes.NewBuffer(head)
+	_, err = s.WriteTo(plain)
+	return encoder.EncodeAll(plain.Bytes(), nil), err
 }

@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
 )
 
@@ -37,9 +38,15 @@ func vectorsLabel(model string, external bool) string {
 	return model
 }
 
-func headerOf(uid string, model *models.Model, external bool, loaded map[string]segmentKey) snapshotHeader {
+func headerOf(uid string, model *models.Model, external bool, loaded contents, attempts iter.Seq2[string, string]) snapshotHeader {
 	h := snapshotHeader{UID: uid, Model: vectorsLabel(model.Name(), external)}
-	for id, k := range loaded {
+	for id, attempt := range attempts {
+		k := segmentKey{attempt, model.Name()}
+		if !loaded.has(id, k) {
+			if k.model = model.InterimName(); !loaded.has(id, k) {
+				k.model = ""
+			}
+		}
 		inIndex := k.model != "" && (!external || k.model != model.Name())
 		if inIndex && !slices.Contains(h.Omitted, k.model) {
 			h.Omitted = append(h.Omitted, k.model)
@@ -121,7 +128,7 @@ func (l *loader) restore(ctx context.Context) error {
 			l.cfg.Logger.Warn("index snapshot is unusable; rebuilding from chunks", "grain", l.id.String(), "error", err)
 		}
 	}
-	l.engine, l.loaded = search.New(l.options()), make(map[string]segmentKey)
+	l.engine, l.loaded = search.New(l.options()), make(contents)
 	if l.useSnapshot {
 		return l.readShards(ctx)
 	}
@@ -196,29 +203,30 @@ func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) b
 
 // adopt takes the index of a snapshot and records which documents it contains.
 func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
-	l.engine, l.loaded = idx, make(map[string]segmentKey, len(l.wanted))
+	l.engine, l.loaded = idx, make(contents, l.wanted.view.Len())
 	l.recordLoaded(idx.View().Attempts, h)
-	for _, d := range l.wanted {
-		if h.Model == "" && d.Live.Generation != 0 {
-			delete(l.loaded, d.ID) // its vectors are newer than the snapshot, and may be of another model
-		}
+	for d := range l.wanted.view.Where(func(d *kb.Document) bool { return h.Model == "" && d.Live != nil && d.Live.Generation != 0 }) {
+		l.loaded.set(d.ID, segmentKey{}) // its vectors are newer than the snapshot, and may be of another model
 	}
 }
 
 // recordLoaded records the documents of a snapshot or a shard.
 func (l *loader) recordLoaded(attempts iter.Seq2[string, string], h snapshotHeader) {
+	others := make(map[string]string)
+	for _, id := range h.KeywordOnly {
+		others[id] = ""
+	}
+	for _, id := range h.Interim {
+		others[id] = l.model.InterimName()
+	}
+	usual := l.model.Name()
 	for id, attempt := range attempts {
-		l.loaded[id] = segmentKey{attempt, l.model.Name()}
-	}
-	relabel := func(ids []string, model string) {
-		for _, id := range ids {
-			if key, ok := l.loaded[id]; ok {
-				l.loaded[id] = segmentKey{key.attempt, model}
-			}
+		model, isOther := others[id]
+		if !isOther {
+			model = usual
 		}
+		l.loaded.set(id, segmentKey{attempt, model})
 	}
-	relabel(h.KeywordOnly, "")
-	relabel(h.Interim, l.model.InterimName())
 }
 
 // explainAhead returns the error for a snapshot that is ahead of this activation's journal. Either a later

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"math"
 	"path"
+	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -104,7 +104,7 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 	f.t.Helper()
 	b := f.bases[id]
 	if b == nil {
-		b = &base{index: &retrieval.Index{Model: "test", Docs: new(sync.Map)}, engine: search.New(search.Options{})}
+		b = &base{index: &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)}, engine: search.New(search.Options{})}
 		f.bases[id] = b
 		f.t.Cleanup(b.engine.Close)
 	}
@@ -117,7 +117,7 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 	}
 	d := &kb.Document{ID: name, Name: name, Created: today, CreatedSeq: int64(revision), Shown: int64(revision),
 		Live: &kb.Live{Version: 1, Attempt: doc.Attempt, Chunks: len(texts)}}
-	b.index.Docs.Store(name, d)
+	store(b.index.Docs, name, d)
 	segment, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err == nil {
 		err = b.engine.Apply(search.Batch{Revision: revision, Add: []*search.Segment{segment}})
@@ -173,4 +173,16 @@ func names(r *v1.SearchResponse) string {
 		out = append(out, path.Base(h.GetDocument()))
 	}
 	return strings.Join(out, " ")
+}
+
+// store replaces a document, or removes it if d is nil.
+func store(docs *retrieval.Documents, id string, d *kb.Document) {
+	all := slices.Collect(docs.View().Where(func(d *kb.Document) bool { return d.ID != id }))
+	if d != nil {
+		for _, other := range all {
+			d.CreatedSeq = other.CreatedSeq + 1
+		}
+		all = append(all, d)
+	}
+	docs.Store(kb.ViewOf(slices.Values(all)))
 }

@@ -149,10 +149,7 @@ func (c *copier) publish(ctx context.Context) error {
 	if err := c.flush(ctx); err != nil {
 		return err
 	}
-	snapshot, err := c.state.FreezePacked()()
-	if err == nil {
-		err = c.To.SaveSnapshot(ctx, c.fence, journal.Snapshot{Seq: c.state.Revision(), Hash: c.hash, State: snapshot})
-	}
+	err := grain.FreezeKB(c.state, kb.FormatNewest, false).Save(ctx, c.To, c.fence, journal.Snapshot{Seq: c.state.Revision(), Hash: c.hash})
 	if err == nil {
 		err = c.register(ctx)
 	}

@@ -55,9 +55,9 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 
 // readKnowledgeBase returns the state in a store, or nil if the knowledge base was absent or incomplete.
 func (j *job) readKnowledgeBase(ctx context.Context, store Store, id string) (*kb.KB, error) {
-	k := kb.New(id)
-	err := fold(ctx, store, journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: id}, func(snapshot []byte) (err error) {
-		k, err = kb.Restore(id, snapshot)
+	k, from := kb.New(id), journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: id}
+	err := fold(ctx, store, from, func(snapshot []byte) (err error) {
+		k, err = grain.RestoreKB(ctx, store, from, snapshot)
 		return err
 	}, func(e journal.Event, event kb.Event) error { return k.Apply(e.Seq, e.Time, event) })
 	if err != nil || k.Phase() != kb.PhaseActive || k.Importing() {

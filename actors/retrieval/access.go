@@ -64,7 +64,7 @@ func (q *Query) restrict(v *search.View, masks *search.AccessCache) *search.View
 	if !q.access.Restricted {
 		return v
 	}
-	return v.Restrict(masks, q.access.indexReader(q.ruleOf))
+	return v.Restrict(masks, q.access.indexReader(q.rules()))
 }
 
 // indexReader describes the caller to the index.
@@ -72,30 +72,35 @@ func (a *Access) indexReader(ruleOf func(id string) (*kb.AccessRule, bool)) sear
 	return search.Reader{Key: a.cacheKey(), RuleOf: ruleOf, Allows: func(rule *kb.AccessRule) bool { return a.Policy.Allows(a.Reader, rule) }}
 }
 
-// ruleOf returns the current rule of a searchable document.
-func (ix *Index) ruleOf(id string) (rule *kb.AccessRule, known bool) {
-	d, ok := ix.Docs.Load(id)
-	if !ok {
-		return nil, false
+// rules returns a lookup of the current rules of searchable documents, for one goroutine.
+func (ix *Index) rules() func(id string) (rule *kb.AccessRule, known bool) {
+	var docs *kb.Cursor // most searches find their masks cached
+	return func(id string) (*kb.AccessRule, bool) {
+		if docs == nil {
+			docs = ix.Docs.View().Cursor()
+		}
+		d := docs.Sample(id)
+		return d.Access(), IsSearchable(d)
 	}
-	return d.(*kb.Document).Access(), true
 }
 
-// ruleOf returns what a reader must pass to see a document in the query's index. A previous version needs the
-// document's current rule and the one that it had.
-func (q *Query) ruleOf(id string) (rule *kb.AccessRule, known bool) {
+// rules is [Index.rules] for the query's index. A previous version needs the document's current rule and the one that it had.
+func (q *Query) rules() func(id string) (rule *kb.AccessRule, known bool) {
 	if q.overlay == nil {
-		return q.index.ruleOf(id)
+		return q.index.rules()
 	}
-	if was := q.overlay.Docs[id]; was != nil {
-		return q.ruleInOverlay(was), true
+	current := q.overlay.Serving.rules()
+	return func(id string) (*kb.AccessRule, bool) {
+		if was := q.overlay.Docs[id]; was != nil {
+			return q.ruleInOverlay(was), true
+		}
+		return current(id)
 	}
-	return q.overlay.Serving.ruleOf(id)
 }
 
 func (q *Query) ruleInOverlay(was *kb.Document) *kb.AccessRule {
-	if now, ok := q.overlay.Serving.Docs.Load(was.ID); ok {
-		return now.(*kb.Document).AccessAt(was.Live.Version)
+	if now := q.overlay.Serving.Docs.Load(was.ID); now != nil {
+		return now.AccessAt(was.Live.Version)
 	}
 	return was.AccessAt(was.Live.Version) // its newest version has no text
 }

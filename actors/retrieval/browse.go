@@ -52,7 +52,7 @@ func NewBrowser(t Target) *Browser {
 func (b *Browser) read(f func(*search.View)) error {
 	t, v := &b.target, b.view
 	if t.Access.Restricted {
-		v = v.Restrict(t.Index.masksFor(t.Access.Policy), t.Access.indexReader(t.Index.ruleOf))
+		v = v.Restrict(t.Index.masksFor(t.Access.Policy), t.Access.indexReader(t.Index.rules()))
 	}
 	f(v)
 	if t.Access.Reader != nil && t.Index.RuleChanges.Load() != b.ruleChanges {

@@ -70,11 +70,7 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 // liveDocument returns the document of a hit if the hit belongs to a committed attempt. replaced reports
 // that the document is searchable, but with another attempt.
 func (q *Query) liveDocument(h search.Hit) (d *kb.Document, replaced bool) {
-	v, ok := q.docs(h.DocumentID)
-	if !ok {
-		return nil, false
-	}
-	d = v.(*kb.Document)
+	d = q.docs(h.DocumentID)
 	switch {
 	case !IsSearchable(d), !q.isVisible(d), q.retention.ExpiredAt(d, q.searcher.Now()):
 		return nil, false

@@ -1,7 +1,6 @@
 package retrieval
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,9 +18,9 @@ const IndexRetry = 200 * time.Millisecond
 
 // Index is the part of a knowledge base's index that searches read concurrently with the mailbox.
 type Index struct {
-	Model   string      // embedding model of its vectors
-	Vectors string      // external vector store; empty: the vectors are in the index
-	Docs    *sync.Map   // id → *kb.Document: the committed documents that searches may return
+	Model   string // embedding model of its vectors
+	Vectors string // external vector store; empty: the vectors are in the index
+	Docs    *Documents
 	Dropped atomic.Bool // the index was dropped, so its hits may be deleted by now
 	// RuleChanges counts the documents that got another access rule. It rises before the index changes.
 	RuleChanges atomic.Int64
@@ -30,6 +29,28 @@ type Index struct {
 	masks     atomic.Pointer[accessMasks]
 	applied   atomic.Pointer[appliedConfig] // effective configuration of the last search
 	synonyms  atomic.Pointer[compiledSynonyms]
+}
+
+// Documents holds the committed documents of a knowledge base. The zero value has none.
+type Documents struct{ view atomic.Pointer[kb.View] }
+
+// Store replaces the documents.
+func (ds *Documents) Store(v kb.View) { ds.view.Store(&v) }
+
+// View returns all documents, also those that are not searchable.
+func (ds *Documents) View() kb.View {
+	if v := ds.view.Load(); v != nil {
+		return *v
+	}
+	return kb.View{}
+}
+
+// Load returns a document that searches may return, or nil.
+func (ds *Documents) Load(id string) *kb.Document {
+	if d := ds.View().Get(id); IsSearchable(d) {
+		return d
+	}
+	return nil
 }
 
 // successor is the index of the generation that replaced another one.

@@ -18,18 +18,15 @@ func (q *Query) useOverlay(v *Overlay) {
 	q.overlay, q.index, q.vectorStore, q.model, q.config.Model = v, ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
 	q.wholeView = func() *search.View { return v.Merged }
 	q.isDropped = func() bool { return outdated || ix.Dropped.Load() }
-	q.docs = func(id any) (any, bool) {
-		if was := v.Docs[id.(string)]; was != nil {
-			return was, true
+	q.docs = func(id string) *kb.Document {
+		if was := v.Docs[id]; was != nil {
+			return was
 		}
 		// The overlay shares this document with the serving index, where it may have changed since.
-		now, ok := v.Serving.Docs.Load(id)
-		if !ok {
-			return nil, false
-		}
-		was := now.(*kb.Document).AsOf(v.Revision)
-		outdated = outdated || was == nil // the document was replaced, and the previous version is not retained
-		return was, was != nil
+		now := v.Serving.Docs.Load(id)
+		was := now.AsOf(v.Revision)
+		outdated = outdated || now != nil && was == nil // the document was replaced, and the previous version is not retained
+		return was
 	}
 	if v.Revision != 0 {
 		q.pending = nil

@@ -117,7 +117,7 @@ func (q *Query) addPart(sq *search.Query) {
 	if revision := q.part.GetRevision(); revision != 0 && revision < q.revision && q.overlay == nil {
 		sq.Exclude = func(id string) bool {
 			// Before the oldest revision, a change of a document cannot be told from its first indexing.
-			d := q.document(id)
+			d := q.docs(id)
 			return d == nil || d.CreatedSeq > revision || d.AsOf(max(revision, q.oldestRevision)) == nil
 		}
 	}

@@ -58,10 +58,10 @@ type Query struct {
 	index       *Index
 	overlay     *Overlay // nil: the serving index is searched
 	model       *models.Model
-	vectorStore string                    // external vector store; empty: the vectors are in the index
-	wholeView   func() *search.View       // returns the newest view; use [Query.view]
-	docs        func(key any) (any, bool) // looks up a committed document by ID
-	isDropped   func() bool               // reports whether the index was unloaded
+	vectorStore string                       // external vector store; empty: the vectors are in the index
+	wholeView   func() *search.View          // returns the newest view; use [Query.view]
+	docs        func(id string) *kb.Document // looks up a committed document by ID
+	isDropped   func() bool                  // reports whether the index was unloaded
 
 	// The progress of the search.
 	language     string

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -59,7 +58,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	f := &fixture{t: t, index: &retrieval.Index{Model: "test", Docs: new(sync.Map)}, engine: search.New(search.Options{}),
+	f := &fixture{t: t, index: &retrieval.Index{Model: "test", Docs: new(retrieval.Documents)}, engine: search.New(search.Options{}),
 		chunks: make(map[journal.ChunkRef]journal.Chunk)}
 	t.Cleanup(f.engine.Close)
 	f.config = retrieval.Config{Chunks: f, Models: &models.Set{Default: &models.Model{Embedder: f}},
@@ -89,7 +88,7 @@ func (f *fixture) put(id string, version int64, text string, vector []float32) {
 // commit makes a version the live one, without updating the index.
 func (f *fixture) commit(id string, version int64) (attempt string) {
 	attempt = id + "-" + strconv.FormatInt(version, 10)
-	f.index.Docs.Store(id, &kb.Document{ID: id, Name: id, Live: &kb.Live{Version: version, Attempt: attempt, Chunks: 1}})
+	store(f.index.Docs, id, &kb.Document{ID: id, Name: id, Live: &kb.Live{Version: version, Attempt: attempt, Chunks: 1}})
 	return attempt
 }
 
@@ -206,11 +205,11 @@ func TestHybridSearchFindsADocumentWithoutSharedTerms(t *testing.T) {
 // INV8: the index may lag behind the journal, but a search shows only live versions.
 func TestDeletedOrReplacedDocumentIsNeverShown_INV8(t *testing.T) {
 	changes := map[string]func(*fixture){
-		"deleted":  func(f *fixture) { f.index.Docs.Delete("valve") },
+		"deleted":  func(f *fixture) { store(f.index.Docs, "valve", nil) },
 		"replaced": func(f *fixture) { f.commit("valve", 2) },
 		"deleting": func(f *fixture) {
-			d, _ := f.index.Docs.Load("valve")
-			f.index.Docs.Store("valve", &kb.Document{ID: "valve", State: kb.StateDeleting, Live: d.(*kb.Document).Live})
+			d := f.index.Docs.Load("valve")
+			store(f.index.Docs, "valve", &kb.Document{ID: "valve", State: kb.StateDeleting, Live: d.Live})
 		},
 	}
 	for name, change := range changes {
@@ -305,4 +304,16 @@ func TestMissingVectorStoreFallsBackToKeywords_E3(t *testing.T) {
 	if got := f.expect("valve", hybrid, "valve", "pump").GetFallbackUsed(); got != "keyword_search" {
 		t.Errorf("fallback = %q, want keyword_search", got)
 	}
+}
+
+// store replaces a document, or removes it if d is nil.
+func store(docs *retrieval.Documents, id string, d *kb.Document) {
+	all := slices.Collect(docs.View().Where(func(d *kb.Document) bool { return d.ID != id }))
+	if d != nil {
+		for _, other := range all {
+			d.CreatedSeq = other.CreatedSeq + 1
+		}
+		all = append(all, d)
+	}
+	docs.Store(kb.ViewOf(slices.Values(all)))
 }

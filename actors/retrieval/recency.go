@@ -42,7 +42,7 @@ func (q *Query) addBooster(sq *search.Query) {
 	sq.Boost = func(best map[string]float64) map[string]float64 {
 		docs := make([]recency.Document, 0, len(best))
 		for id, score := range best {
-			if d := q.document(id); IsSearchable(d) {
+			if d := q.docs(id); IsSearchable(d) {
 				docs = append(docs, recency.Document{ID: id, Name: d.Name, Title: d.Live.Title, Date: q.rankingDate(d),
 					Score: score, Interim: q.model.IsInterim(d)})
 			}
@@ -60,13 +60,6 @@ func (q *Query) rankingDate(d *kb.Document) time.Time {
 		return d.VersionAt
 	}
 	return d.Created
-}
-
-// document returns a committed document, or nil.
-func (q *Query) document(id string) *kb.Document {
-	v, _ := q.docs(id)
-	d, _ := v.(*kb.Document)
-	return d
 }
 
 // reboost applies a booster again to hits whose scores were replaced.

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"granary.dev/granary/actors/models"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -21,8 +20,8 @@ func TestLatestEditionIsFirstDuringBackgroundEmbedding_L5_N4(t *testing.T) {
 	f.config.Models.Default.Interim = &models.Model{Embedder: interimEmbedder{new(fixture)}}
 	put := func(id, model string, cosine float64) {
 		f.put(id, 1, "The recipe of "+id, []float32{float32(math.Sqrt(1 - cosine*cosine)), float32(cosine)})
-		stored, _ := f.index.Docs.Load(id)
-		live := stored.(*kb.Document).Live
+		stored := f.index.Docs.Load(id)
+		live := stored.Live
 		live.Model, live.Embedded = model, true
 	}
 	// 2025 and 2026 have other content: each scores far below an edition of its own model.

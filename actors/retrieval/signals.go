@@ -24,7 +24,7 @@ func (q *Query) collectSignals(res *search.Result, hits []*granaryv1.Hit) (out [
 		if q.config.Diversity > 0 {
 			q.addSimilarities(s, res, &res.Hits[at])
 		}
-		if d := q.document(res.Hits[at].DocumentID); ranking.Applies() && IsSearchable(d) {
+		if d := q.docs(res.Hits[at].DocumentID); ranking.Applies() && IsSearchable(d) {
 			date := q.rankingDate(d)
 			if s.Date, s.Interim = wire.Timestamp(date), q.model.IsInterim(d); ranking.Weight > 0 {
 				s.Decay = ranking.Decay(date)

@@ -61,6 +61,7 @@ func (r *Run) inspect(f func() error) error {
 
 // Preview reports what a run would do, from the listing alone. It returns an error of the API.
 func (r *Run) Preview() (*granaryv1.PreviewConnectorResponse, error) {
+	r.collectKnown()
 	out := &granaryv1.PreviewConnectorResponse{}
 	var gone []*kb.Document
 	err := r.inspect(func() (err error) {

@@ -76,6 +76,7 @@ type Run struct {
 
 	listed, done atomic.Int32
 	mu           sync.Mutex
+	docs         kb.View                   // as of the start, until collectKnown
 	known        map[string]*kb.Document   // by origin
 	archives     map[string][]*kb.Document // the known ones, by [kb.Document.Hashes]
 	result       kb.RunResult
@@ -93,22 +94,35 @@ func NewRun(ctx context.Context, cfg *Config, id journal.Identity, k *kb.KB, s *
 		begun: run.Begun, all: run.All, force: run.Force, tell: tell, known: make(map[string]*kb.Document), archives: make(map[string][]*kb.Document)}
 	c := r.connection()
 	r.patterns, r.pacer = newPatterns(c.Include, c.Exclude), newPacer(c.RequestsPerMinute)
-	prefix := originPrefix(s.ID)
-	if s.IsWebsite() {
+	r.docs = k.Documents.View()
+	r.ctx, r.Cancel = context.WithCancel(ctx)
+	return r
+}
+
+// collectKnown finds the documents that the source may have. It reads all, so it runs off the mailbox.
+func (r *Run) collectKnown() {
+	docs, hasMembers := r.docs, make(map[string]bool)
+	r.docs = kb.View{}
+	for g := range docs.Groups {
+		if g.Sample.State != kb.StateDeleting {
+			hasMembers[g.Sample.Archive()] = true
+		}
+	}
+	prefix := originPrefix(r.Site.ID)
+	if r.Site.IsWebsite() {
 		prefix = "http"
 	}
-	for d := range k.Documents.All {
+	for d := range docs.Scan {
 		if d.State == kb.StateDeleting || !strings.HasPrefix(d.Origin, prefix) {
 			continue
 		}
-		if r.known[d.Origin] = d; k.Documents.HasMembers(d.ID) || d.Source.Erased() {
+		d = docs.Get(d.ID)
+		if r.known[d.Origin] = d; hasMembers[d.ID] || d.Source.Erased() {
 			for _, hash := range d.Hashes() {
 				r.archives[hash] = append(r.archives[hash], d)
 			}
 		}
 	}
-	r.ctx, r.Cancel = context.WithCancel(ctx)
-	return r
 }
 
 func (r *Run) connection() *kb.Connection { return connectionOf(r.Site) }
@@ -129,6 +143,7 @@ func (r *Run) Start() {
 }
 
 func (r *Run) run() error {
+	r.collectKnown()
 	if r.Site.IsWebsite() {
 		newCrawl(r).run()
 	} else {

@@ -1,6 +1,7 @@
 package tenantgrain
 
 import (
+	"context"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -120,7 +121,7 @@ func (g *tenantGrain) leave() {
 }
 
 // Restore implements [grain.Behavior].
-func (g *tenantGrain) Restore(snapshot []byte) (grain.State, error) {
+func (g *tenantGrain) Restore(_ context.Context, snapshot []byte) (grain.State, error) {
 	if len(snapshot) == 0 {
 		return tenantState{tenant.New(g.ID().ID, g.cfg.Tier)}, nil
 	}
@@ -166,7 +167,7 @@ func (g *tenantGrain) resumeDueWork() {
 }
 
 // Freeze implements [grain.Behavior].
-func (g *tenantGrain) Freeze() func() ([]byte, error) { return g.tenant.Freeze() }
+func (g *tenantGrain) Freeze() *grain.Frozen { return &grain.Frozen{Encode: g.tenant.Freeze()} }
 
 // AfterCommit implements [grain.Behavior].
 func (g *tenantGrain) AfterCommit(_ actor.Context, done []*grain.Write) {

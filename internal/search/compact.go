@@ -31,10 +31,14 @@ func mostlyDead(s *segView) bool {
 	return s.dead*3 > s.seg.Chunks() || s.deadCount*3 > len(s.seg.docs) && s.seg.Chunks() == 0
 }
 
+// DeferMerges sets whether merges wait while the node has memory to spare, so that a load has the CPU.
+// They resume with the next change.
+func (x *Index) DeferMerges(deferred bool) { x.deferred.Store(deferred) }
+
 // nextMerge returns the segments to merge next, or nil if there are none.
 func (x *Index) nextMerge() []segView {
 	v := x.View()
-	if v.Err() != nil {
+	if m := x.options.Memory; v.Err() != nil || x.deferred.Load() && (m == nil || m.excess() <= 0) {
 		return nil
 	}
 	budget := x.options.Memory.mergeBudget()

@@ -75,11 +75,28 @@ func (s *segView) describe(descs map[string]Description) {
 		}
 		return
 	}
+	s.describeAll(func(id string) (Description, bool) {
+		d, ok := descs[id]
+		return d, ok
+	})
+}
+
+// DescribeAll is like [Index.Describe], and asks for each live document. It keeps none of the maps that it gets.
+func (x *Index) DescribeAll(describe func(id string) (Description, bool)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, s := range x.view.Load().segs {
+		s.describeAll(describe)
+	}
+}
+
+func (s *segView) describeAll(describe func(id string) (Description, bool)) {
 	for doc := range s.seg.docs {
-		if d, there := descs[s.seg.docs[doc].id]; there && !s.deadDocs.has(uint32(doc)) {
-			if !s.seg.descs[doc].Load().equals(d) {
-				s.seg.setDescription(uint32(doc), newDescription(d))
-			}
+		if s.deadDocs.has(uint32(doc)) {
+			continue
+		}
+		if d, ok := describe(s.seg.docs[doc].id); ok && !s.seg.descs[doc].Load().equals(d) {
+			s.seg.setDescription(uint32(doc), newDescription(d))
 		}
 	}
 }

@@ -42,6 +42,7 @@ type Index struct {
 	merges    sync.WaitGroup
 	options   Options
 	usage     *indexUsage  // account in options.Memory
+	deferred  atomic.Bool  // see [Index.DeferMerges]
 	idleState atomic.Int32 // how recently documents changed, see [Index.tick]
 }
 

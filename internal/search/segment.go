@@ -77,16 +77,31 @@ type Segment struct {
 	fixedBytes     int64          // memory that cannot be spilled, measured at creation
 }
 
-// WriteSegment builds a segment and writes it as a snapshot. It has no vector codes, since it will be merged once it is read.
-func WriteSegment(w io.Writer, docs []SegmentDoc) error {
-	s, err := buildSegment(docs, false)
-	if err == nil {
-		_, err = (&View{segs: []segView{{seg: s}}}).WriteTo(w)
-	}
-	return err
+// BuildShard is [BuildSegment] without vector codes, for a segment that is stored, and merged once it is read.
+func BuildShard(docs []SegmentDoc) (*Segment, error) { return buildSegment(docs, false) }
+
+// WriteTo writes the segment as a snapshot.
+func (s *Segment) WriteTo(w io.Writer) (int64, error) {
+	return (&View{segs: []segView{{seg: s}}}).WriteTo(w)
 }
 
-// ReadSegment reads what [WriteSegment] wrote, which must be [Options.Authentic]. Errors are those of [Load].
+// Without returns a shard that has no trace of the matching documents, or nil if no other is left.
+func (s *Segment) Without(match func(id string) bool) *Segment {
+	var e edit
+	e.add(segView{seg: s})
+	for doc := range s.docs {
+		if match(s.docs[doc].id) {
+			e.removeAt(0, uint32(doc))
+		}
+	}
+	out, _ := mergeSegments(e.segs, &reservation{}, neverStop)
+	for i := 0; out != nil && i < len(out.vectors); i++ {
+		out.vectors[i].codes = nil
+	}
+	return out
+}
+
+// ReadSegment reads what [Segment.WriteTo] wrote, which must be [Options.Authentic]. Errors are those of [Load].
 func ReadSegment(r io.Reader) (*Segment, error) {
 	d, v := newDecoder(r), new(View)
 	d.authentic, d.omitCodes = true, true

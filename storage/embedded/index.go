@@ -254,8 +254,12 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 }
 
 // IndexShards implements journal.Store.
-func (s *Store) IndexShards(ctx context.Context, id journal.Identity) (names []string, err error) {
-	err = s.read.few(ctx, `SELECT id FROM indexes WHERE tenant = ?1 AND kind = ?2 ORDER BY id`, []any{id.Tenant, id.Shard("").Kind}, func(rows *sql.Rows) error {
+func (s *Store) IndexShards(ctx context.Context, id journal.Identity) ([]string, error) {
+	return s.shardNames(ctx, "indexes", id)
+}
+
+func (s *Store) shardNames(ctx context.Context, table string, id journal.Identity) (names []string, err error) {
+	err = s.read.few(ctx, `SELECT id FROM `+table+` WHERE tenant = ?1 AND kind = ?2 ORDER BY id`, []any{id.Tenant, id.Shard("").Kind}, func(rows *sql.Rows) error {
 		names = append(names, "")
 		return classify(rows.Scan(&names[len(names)-1]))
 	})

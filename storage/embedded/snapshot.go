@@ -49,14 +49,21 @@ func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.
 		case snap.Seq < o.erased:
 			return nil
 		}
-		return t.exec(`
+		id := snap.StoredAs(f.Identity)
+		stored, err := t.changed(`
 			INSERT INTO snapshots (tenant, kind, id, seq, packed, state_sum, state, hash)
 			VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
 			ON CONFLICT (tenant, kind, id) DO UPDATE SET
 				seq = excluded.seq, packed = excluded.packed,
 				state_sum = excluded.state_sum, state = excluded.state, hash = excluded.hash
 			WHERE excluded.seq >= snapshots.seq`,
-			f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, snap.Seq, packed, sum, blob(state), blob(snap.Hash))
+			id.Tenant, id.Kind, id.ID, snap.Seq, packed, sum, blob(state), blob(snap.Hash))
+		for _, name := range snap.Obsolete {
+			if err == nil && stored > 0 {
+				err = t.exec(`DELETE FROM snapshots WHERE tenant = ?1 AND kind = ?2 AND id = ?3`, id.Tenant, id.Shard(name).Kind, name)
+			}
+		}
+		return err
 	})
 }
 
@@ -86,4 +93,9 @@ func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.
 		return journal.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
 	}
 	return snap, nil
+}
+
+// SnapshotParts implements journal.Store.
+func (s *Store) SnapshotParts(ctx context.Context, id journal.Identity) ([]string, error) {
+	return s.shardNames(ctx, "snapshots", id)
 }

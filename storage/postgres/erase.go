@@ -99,6 +99,7 @@ func markErasedOn(ctx context.Context, q querier, f journal.Fence) (below int64,
 	for _, query := range []string{
 		`DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`,
 		`DELETE FROM indexes WHERE tenant = $1 AND kind = $2::text || '/' || $3::text`,
+		`DELETE FROM snapshots WHERE tenant = $1 AND kind = $2::text || '/' || $3::text`,
 		`DELETE FROM wakeups WHERE ctid = ANY (ARRAY(
 			SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key <> '` + journal.WakeErasing + `' ORDER BY key))`,
 		`DELETE FROM dead_letters WHERE tenant = $1 AND kind = $2 AND id = $3`,

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
+
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -21,10 +23,11 @@ func fenceArgs(f journal.Fence, more ...any) []any {
 
 const saveSnapshot = `WITH fenced AS (` + holderRow + `), put AS (
 	INSERT INTO snapshots AS s (tenant, kind, id, seq, packed, state_sum, state, hash)
-	SELECT $1, $2, $3, $6::bigint, $7::boolean, $8::bigint, $9::bytea, $10::bytea FROM fenced WHERE $6::bigint BETWEEN erased AND head
+	SELECT $1, $11::text, $12::text, $6::bigint, $7::boolean, $8::bigint, $9::bytea, $10::bytea FROM fenced WHERE $6::bigint BETWEEN erased AND head
 	ON CONFLICT (tenant, kind, id) DO UPDATE SET
 		seq = excluded.seq, packed = excluded.packed, state_sum = excluded.state_sum, state = excluded.state, hash = excluded.hash
-	WHERE excluded.seq >= s.seq)
+	WHERE excluded.seq >= s.seq RETURNING 1), dropped AS (
+	DELETE FROM snapshots WHERE tenant = $1 AND kind = $2::text || '/' || $3::text AND id = ANY($13::text[]) AND EXISTS (SELECT FROM put))
 	SELECT head FROM fenced`
 
 // SaveSnapshot implements journal.Store. A snapshot of before an erasure is
@@ -39,13 +42,14 @@ func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.
 	state, packed := s.codec.Pack(snap.State)
 	sum := int64(s.codec.Sum(snap.State))
 	return s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
-		return saveSnapshotOn(ctx, q, f, snap.Seq, packed, sum, blob(state), blob(snap.Hash))
+		return saveSnapshotOn(ctx, q, f, snap, packed, sum, blob(state))
 	})
 }
 
-func saveSnapshotOn(ctx context.Context, q querier, f journal.Fence, seq int64, packed bool, sum int64, state, hash []byte) error {
+func saveSnapshotOn(ctx context.Context, q querier, f journal.Fence, snap journal.Snapshot, packed bool, sum int64, state []byte) error {
+	id, seq := snap.StoredAs(f.Identity), snap.Seq
 	var head int64
-	err := q.QueryRow(ctx, saveSnapshot, fenceArgs(f, seq, packed, sum, state, hash)...).Scan(&head)
+	err := q.QueryRow(ctx, saveSnapshot, fenceArgs(f, seq, packed, sum, state, blob(snap.Hash), id.Kind, id.ID, snap.Obsolete)...).Scan(&head)
 	switch {
 	case isNoRows(err):
 		return fenced(f)
@@ -80,4 +84,10 @@ func (s *Store) LoadSnapshot(ctx context.Context, id journal.Identity) (journal.
 		return journal.Snapshot{}, fmt.Errorf("state of %s at %d: %w", id, snap.Seq, err)
 	}
 	return snap, nil
+}
+
+// SnapshotParts implements journal.Store.
+func (s *Store) SnapshotParts(ctx context.Context, id journal.Identity) ([]string, error) {
+	return collect(ctx, s.bulk.of(id.Tenant), `SELECT id FROM snapshots WHERE tenant = $1 AND kind = $2 ORDER BY id`,
+		[]any{id.Tenant, id.Shard("").Kind}, pgx.RowTo[string])
 }

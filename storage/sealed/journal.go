@@ -167,7 +167,7 @@ func (s *Store) SaveSnapshot(ctx context.Context, f journal.Fence, snap journal.
 		}
 	}
 	var err error
-	if snap.State, err = s.seal(k, snap.State, true, snapshotPlace(f.Identity, snap.Seq)); err != nil {
+	if snap.State, err = s.seal(k, snap.State, true, snapshotPlace(snap.StoredAs(f.Identity), snap.Seq)); err != nil {
 		return err
 	}
 	snap.Hash = s.sealLink(f.Identity, snap.Seq, snap.Hash)

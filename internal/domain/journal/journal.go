@@ -60,7 +60,8 @@ type Identity struct {
 // String returns kind/tenant/id, for logs.
 func (i Identity) String() string { return i.Kind + "/" + i.Tenant + "/" + i.ID }
 
-// Shard returns the identity under which [Store.OpenIndex] reads a shard of the grain's index.
+// Shard returns the identity under which [Store.OpenIndex] reads a shard of the grain's index, and
+// [Store.LoadSnapshot] a part of its snapshot.
 func (i Identity) Shard(name string) Identity {
 	return Identity{Kind: i.Kind + "/" + i.ID, Tenant: i.Tenant, ID: name}
 }
@@ -216,6 +217,18 @@ type Snapshot struct {
 	// stays readable after the tenant's keys are destroyed, so the grain can finish its erasure
 	// and its name can be reused. The flag is not stored.
 	Blank bool
+	// Part, unless empty, stores State as a named part of the grain's snapshot instead. Read it by [Identity.Shard].
+	Part string
+	// Obsolete names parts that are deleted if the snapshot is stored.
+	Obsolete []string
+}
+
+// StoredAs returns the identity under which a grain's snapshot or part is read.
+func (s Snapshot) StoredAs(id Identity) Identity {
+	if s.Part != "" {
+		return id.Shard(s.Part)
+	}
+	return id
 }
 
 // Store stores the journals. Implementations are safe for concurrent use. If the context ends
@@ -247,6 +260,8 @@ type Store interface {
 	SaveSnapshot(ctx context.Context, f Fence, s Snapshot) error
 	// LoadSnapshot returns the newest snapshot; ErrNotFound when none.
 	LoadSnapshot(ctx context.Context, id Identity) (Snapshot, error)
+	// SnapshotParts lists the names of the stored parts of the grain's snapshots.
+	SnapshotParts(ctx context.Context, id Identity) ([]string, error)
 	// SaveIndex stores the encoded search index under the fence, replacing what
 	// was there; up to hundreds of MB. ErrFenced when the fence is stale.
 	SaveIndex(ctx context.Context, f Fence, data []byte) error

@@ -244,6 +244,12 @@ func (ac *Access) restore(im *accessImage, docs []*Document) error {
 	for _, e := range im.Erased {
 		ac.state.use(&AccessRule{ID: e.Rule}).former++
 	}
+	ac.link(docs)
+	return nil
+}
+
+// link gives the documents of a snapshot their rules.
+func (ac *Access) link(docs []*Document) {
 	for _, d := range docs {
 		if d != nil && d.Rule != "" {
 			ac.assign(d, &AccessRule{ID: d.Rule})
@@ -252,5 +258,4 @@ func (ac *Access) restore(im *accessImage, docs []*Document) error {
 			ac.restoreGuards(d)
 		}
 	}
-	return nil
 }

@@ -103,7 +103,7 @@ func (f ruleFixture) erase(id string) {
 func seenBy(k *KB, user string, created map[string]int64) (out string) {
 	r := NewReader([]string{user})
 	k.Access.As(&r, func() {
-		for d := range k.Access.Visible {
+		for d := range k.Documents.Where(func(d *Document) bool { return !k.Access.Hides(d) }) {
 			out += d.ID
 		}
 		for _, id := range []string{"x", "y"} {

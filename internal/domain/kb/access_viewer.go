@@ -59,9 +59,9 @@ func (ac *Access) hidesRule(rule *AccessRule) bool {
 	return !allowed
 }
 
-// Visible visits the documents that the current reader may see, in order of creation.
-func (ac *Access) Visible(yield func(*Document) bool) {
-	ac.docs.All(func(d *Document) bool { return ac.Hides(d) || yield(d) })
+// VisibleGroups is [View.Groups] of the documents that the current reader may see.
+func (ac *Access) VisibleGroups(yield func(Group) bool) {
+	ac.docs.View().Groups(func(g Group) bool { return ac.Hides(g.Sample) || yield(g) })
 }
 
 // HistoryFilter returns a predicate that reports whether the current reader may see what was recorded about a

@@ -258,14 +258,11 @@ func (k *KB) put(old, now *Document) {
 	k.Access.account(old, now)
 }
 
-// replaceAll replaces each document that is not being deleted with the result of rewrite.
-func (k *KB) replaceAll(rewrite func(*Document) *Document) {
-	for d := range k.Documents.All {
-		if d.State == StateDeleting {
-			continue
-		}
-		if c := rewrite(d); c != d {
-			k.put(d, c)
-		}
+// replaceAll replaces each document that is not being deleted with the result of rewrite, which is idempotent.
+func (k *KB) replaceAll(rewrite func(*Document) *Document, replaced func(old, now *Document)) {
+	for old := range k.Documents.Where(func(d *Document) bool { return d.State != StateDeleting && rewrite(d) != d }) {
+		now := rewrite(old)
+		k.put(old, now)
+		replaced(old, now)
 	}
 }

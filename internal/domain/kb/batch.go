@@ -15,12 +15,11 @@ func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
 	}
 	counts = make(map[DocumentState]int)
 	if k.Access.IsRestricted() {
-		k.InBatch(id, func(d *Document) bool {
-			if d.State < StateDeleting {
-				counts[d.State]++
+		for g := range k.Access.VisibleGroups {
+			if d := g.Sample; d.Batch == id && d.State < StateDeleting {
+				counts[d.State] += g.Documents
 			}
-			return true
-		})
+		}
 		return counts, b.first
 	}
 	for s, n := range b.counts {
@@ -31,31 +30,21 @@ func (k *KB) Batch(id string) (counts map[DocumentState]int, first int64) {
 	return counts, b.first
 }
 
-// InBatch visits the documents of a batch, in order of creation.
-func (k *KB) InBatch(id string, yield func(*Document) bool) {
-	if b := k.Documents.batches[id]; b != nil {
-		k.Documents.After(b.first-1, func(d *Document) bool { return d.Batch != id || k.Access.Hides(d) || yield(d) })
-	}
-}
-
 // CancelBatch decides the cancellation of all pending versions in a batch.
 func (k *KB) CancelBatch(id string) ([]Event, error) {
 	if err := k.Exists(); err != nil {
 		return nil, err
 	}
 	var events []Event
-	k.InBatch(id, func(d *Document) bool {
-		if d.State.Pending() {
-			events = append(events, &DocumentCancelled{ID: d.ID, Version: d.Version})
-		}
-		return true
-	})
+	for d := range k.Documents.Where(func(d *Document) bool { return d.Batch == id && id != "" && d.State.Pending() && !k.Access.Hides(d) }) {
+		events = append(events, &DocumentCancelled{ID: d.ID, Version: d.Version})
+	}
 	return events, nil
 }
 
 // countBatch adds a document to its batch's counts, or subtracts it.
-func (ds *Documents) countBatch(d *Document, by int32) {
-	if d == nil || d.Batch == "" || d.State >= StateDeleting {
+func (ds *Documents) countBatch(d *Document, by int32, first int64) {
+	if d.Batch == "" || d.State >= StateDeleting {
 		return
 	}
 	b := ds.batches[d.Batch]
@@ -63,10 +52,10 @@ func (ds *Documents) countBatch(d *Document, by int32) {
 		if ds.batches == nil {
 			ds.batches = make(map[string]*batch)
 		}
-		b = &batch{first: d.CreatedSeq}
+		b = &batch{first: first}
 		ds.batches[d.Batch] = b
 	}
-	b.first = min(b.first, d.CreatedSeq)
+	b.first = min(b.first, first)
 	b.counts[d.State] += by
 	if b.counts == [StateDeleting]int32{} {
 		delete(ds.batches, d.Batch)

@@ -196,7 +196,7 @@ func TestDocumentsAreListedInOrderAfterARevision_C1(t *testing.T) {
 	w.do(w.k.DeleteDocument("a"))
 	w.apply(&kb.DocumentDeleted{ID: "a"})
 	list := func(seq int64, limit int) (ids string) {
-		for d := range func(yield func(*kb.Document) bool) { w.k.Documents.After(seq, yield) } {
+		for d := range w.k.Documents.View().Between(seq+1, 1<<62).All {
 			if ids += d.ID; len(ids) == limit {
 				break
 			}

@@ -2,6 +2,7 @@ package kb
 
 import (
 	"cmp"
+	"iter"
 	"reflect"
 	"slices"
 	"time"
@@ -176,26 +177,20 @@ func (cs *Connectors) Delete(id string, documents bool) ([]Event, error) {
 }
 
 // documentsOf visits the documents that a connector added.
-func (cs *Connectors) documentsOf(site string) func(func(*Document) bool) {
-	return func(yield func(*Document) bool) {
-		for d := range cs.docs.All {
-			if d.Site == site && d.State != StateDeleting && !yield(d) {
-				return
-			}
-		}
-	}
+func (cs *Connectors) documentsOf(site string) iter.Seq[*Document] {
+	return cs.docs.Where(func(d *Document) bool { return d.Site == site && d.State != StateDeleting })
 }
 
 // ConnectorCounts counts a connector's documents by state, with the members of its archives.
 func (k *KB) ConnectorCounts(site string) map[DocumentState]int {
 	counts := make(map[DocumentState]int)
-	for d := range k.Documents.All {
-		item := d
+	for g := range k.Access.VisibleGroups {
+		d, item := g.Sample, g.Sample
 		if archive := d.Archive(); archive != "" {
 			item = cmp.Or(k.Document(archive), d)
 		}
-		if item.Site == site && d.State != StateDeleting && !k.Access.Hides(d) {
-			counts[d.State]++
+		if item.Site == site && d.State != StateDeleting {
+			counts[d.State] += g.Documents
 		}
 	}
 	return counts
@@ -267,3 +262,41 @@ func (cs *Connectors) changeRun(site string, edit func(*ConnectorRun)) {
 		s.Runs[len(s.Runs)-1] = &run
 	})
 }
+
+// Events of a connector.
+type (
+	// ConnectorSet creates a connector or changes its settings.
+	ConnectorSet struct {
+		ID      string        `json:"id"`
+		Address string        `json:"address"`
+		Pages   int           `json:"pages,omitempty"`
+		Every   time.Duration `json:"every,omitempty"`
+		Paused  bool          `json:"paused,omitempty"`
+
+		Connection *Connection `json:"connection,omitempty"`
+	}
+	// ConnectorRemoved removes a connector.
+	ConnectorRemoved struct {
+		ID string `json:"id"`
+	}
+	// ConnectorRunBegun records that a run is in progress, until ConnectorRunEnded.
+	ConnectorRunBegun struct {
+		Site string `json:"site"`
+		Run  int64  `json:"run"`
+		All  bool   `json:"all,omitempty"`
+		RunRequest
+	}
+	// ConnectorRunEnded records the result of a run.
+	ConnectorRunEnded struct {
+		Site string `json:"site"`
+		Run  int64  `json:"run"`
+		RunResult
+		Checkpoint *Checkpoint `json:"checkpoint,omitempty"`
+	}
+)
+
+// Type names; see [Event].
+func (*ConnectorSet) Type() string      { return "site.set" }
+func (*ConnectorRemoved) Type() string  { return "site.removed" }
+func (*ConnectorRunBegun) Type() string { return "site.run_begun" }
+func (*ConnectorRunEnded) Type() string { return "site.run_ended" }

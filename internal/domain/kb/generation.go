@@ -107,11 +107,11 @@ func (d *Document) UsesAttempt(attempt string) bool {
 
 // Built counts the documents that the generation being built has, and those that it needs.
 func (gs *Generations) Built() (built, all int) {
-	for d := range gs.docs.All {
-		if d.hasVectors() {
-			all++
+	for g := range gs.docs.View().Groups {
+		if d := g.Sample; d.hasVectors() {
+			all += g.Documents
 			if d.Next != nil {
-				built++
+				built += g.Documents
 			}
 		}
 	}

@@ -42,7 +42,9 @@ type KB struct {
 	idleFrom      time.Time     // when that was set
 	listed        bool          // registered with the tenant
 	outdated      bool          // see [KB.Outdated]
+	paged         bool          // see [KB.IsPaged]
 	erasedArchive bool          // see [KB.ErasedArchive]
+	sweptAt       int64         // see [KB.WasSwept]
 	created       time.Time
 	updated       time.Time
 	changed       time.Time // last change to a document
@@ -156,6 +158,11 @@ func (k *KB) CreatedSeq(id string) int64 {
 // Apply folds one event into the state. An error means that the journal and
 // this release disagree; the grain must not go on.
 func (k *KB) Apply(seq int64, at time.Time, e Event) error {
+	return k.ApplyToMany(seq, at, e, func(_, _ *Document) {})
+}
+
+// ApplyToMany is [KB.Apply], and reports each document that is replaced by an event which [AffectsManyDocuments].
+func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, replaced func(old, now *Document)) error {
 	if seq != k.revision+1 {
 		return fmt.Errorf("kb: event %d (%s) after revision %d: the journal has a gap", seq, e.Type(), k.revision)
 	}
@@ -182,7 +189,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		k.ResetTo(k.revision)
 		k.phase, k.uid, k.firstSeq, k.erasure = PhaseDeleted, uid, first, erasure
 	case *VersionsExpired:
-		k.replaceAll(k.Versions.applyExpired(at))
+		k.replaceAll(k.Versions.applyExpired(at), replaced)
 	case *AccessRuleSet:
 		k.Access.applyNamedRule(seq, e.Rule.id(), e.Rule)
 	case *AccessRuleDeleted:
@@ -195,7 +202,7 @@ func (k *KB) Apply(seq int64, at time.Time, e Event) error {
 		*StraysCollected, *VectorsCollected:
 		var rewrite func(*Document) *Document
 		if rewrite, err = k.Generations.apply(at, e); rewrite != nil {
-			k.replaceAll(rewrite)
+			k.replaceAll(rewrite, replaced)
 		}
 	default:
 		k.changed = at

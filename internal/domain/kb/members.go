@@ -115,7 +115,7 @@ func (ds *Documents) DropMembers(id string, paths map[string]bool) (events []Eve
 		return nil
 	}
 	prefix := MemberOrigin(id, "")
-	for d := range ds.All {
+	for d := range ds.Where(func(d *Document) bool { return d.Archive() == id }) {
 		if path, ok := strings.CutPrefix(d.Origin, prefix); ok && !paths[path] && d.State != StateDeleting && d.ID != id {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID})
 		}
@@ -176,8 +176,8 @@ func (k *KB) WithMembers(events []Event) []Event {
 			cascades[id] = k.newCascade(archive, change)
 		}
 	}
-	for d := range k.Documents.All {
-		if c := cascades[d.Archive()]; c != nil && d.State != StateDeleting && changes[d.ID].deleted == nil {
+	for d := range k.Documents.Where(func(d *Document) bool { return cascades[d.Archive()] != nil }) {
+		if c := cascades[d.Archive()]; d.State != StateDeleting && changes[d.ID].deleted == nil {
 			events = append(events, c.eventsFor(d, changes[d.ID])...)
 		}
 	}

@@ -110,8 +110,8 @@ func (ac *Access) archivesWith(match func(*Document) bool) map[string]bool {
 		return nil
 	}
 	ids := make(map[string]bool)
-	for d := range ac.docs.All {
-		if archive := d.Archive(); archive != "" && d.State != StateDeleting && !ids[archive] && match(d) {
+	for d := range ac.docs.Where(func(d *Document) bool { return d.Archive() != "" }) {
+		if archive := d.Archive(); d.State != StateDeleting && !ids[archive] && match(d) {
 			ids[archive] = true
 		}
 	}

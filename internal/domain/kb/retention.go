@@ -3,6 +3,7 @@ package kb
 import (
 	"cmp"
 	"container/heap"
+	"strings"
 	"time"
 )
 
@@ -165,9 +166,12 @@ func (ds *Documents) schedule(old, now *Document) {
 // reschedule rebuilds the expiry heap after a retention change, or when it has too many stale entries.
 func (ds *Documents) reschedule() {
 	ds.expiring = nil
-	for d := range ds.All {
+	if ds.View().Count(func(d *Document) bool { return !ds.retention.ExpiryOf(d).IsZero() }) == 0 {
+		return
+	}
+	for d := range ds.View().Scan {
 		if at := ds.retention.ExpiryOf(d); !at.IsZero() && d.State != StateDeleting {
-			ds.expiring = append(ds.expiring, expiry{at, d.ID})
+			ds.expiring = append(ds.expiring, expiry{at, strings.Clone(d.ID)})
 		}
 	}
 	heap.Init(&ds.expiring)

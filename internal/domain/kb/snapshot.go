@@ -1,7 +1,9 @@
 package kb
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -46,17 +48,22 @@ type image struct {
 	Remarks   int64          `json:"remarks,omitempty"`
 	Access    *accessImage   `json:"access,omitempty"`
 	Documents []*Document    `json:"documents,omitempty"`
+
+	// See pagedMark.
+	Pages []string `json:"pages,omitempty"`
+	Swept bool     `json:"swept,omitempty"`
 }
 
 const imageFormat = 1
 
 // Freeze captures the state so that another goroutine may encode it while this
-// one goes on: it copies pointers to documents, which are immutable.
+// one goes on.
 func (k *KB) Freeze() func() ([]byte, error) { return k.freeze(image.encode) }
 
 func (im image) encode() ([]byte, error) { return json.Marshal(im) }
 
-func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
+// image returns the state without its documents.
+func (k *KB) image() image {
 	im := image{Format: imageFormat, Phase: k.phase, UID: k.uid, DisplayName: k.name, Description: k.descr,
 		Config: k.config, ConfigVersion: k.configVersion, Workspace: k.workspace, Retention: k.Documents.retention, Listed: k.listed, Revision: k.revision, FirstSeq: k.firstSeq, Importing: k.importing, Model: k.Model(), Erasure: k.erasure,
 		Created: k.created, Updated: k.updated, Origins: true, Guards: true, Sites: k.Connectors.list, Filling: k.initialLoad, Feedback: k.Evaluation.feedback,
@@ -65,7 +72,11 @@ func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 	if g := k.Generations.state; !g.isInitial() {
 		im.Generations = &g
 	}
-	docs := k.Documents.View()
+	return im
+}
+
+func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
+	im, docs := k.image(), k.Documents.View()
 	return func() ([]byte, error) {
 		im := im
 		im.Documents = slices.AppendSeq(make([]*Document, 0, docs.Len()), docs.All)
@@ -79,6 +90,12 @@ func (k *KB) freeze(encode func(image) ([]byte, error)) func() ([]byte, error) {
 
 // Restore reads a snapshot made by Freeze or FreezePacked.
 func Restore(id string, data []byte) (*KB, error) {
+	return RestorePaged(id, data, func(string) ([]byte, error) { return nil, errors.ErrUnsupported })
+}
+
+// RestorePaged reads a snapshot of any form.
+func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, error)) (*KB, error) {
+	data, paged := bytes.CutPrefix(data, []byte(pagedMark))
 	var im image
 	if err := im.decode(data); err != nil {
 		return nil, fmt.Errorf("kb: decode snapshot: %w", err)
@@ -101,14 +118,23 @@ func Restore(id string, data []byte) (*KB, error) {
 	} else if im.Phase == PhaseActive || im.Phase == PhaseDeleting {
 		k.Generations.state = firstGeneration(im.Model, "")
 	}
-	k.Documents.reserve(len(im.Documents))
 	if err := k.Access.restore(im.Access, im.Documents); err != nil {
 		return nil, err
 	}
+	if k.paged = paged; im.Swept {
+		k.sweptAt = im.Revision
+	}
+	if paged {
+		return k, k.restorePages(im.Pages, readPart)
+	}
+	return k, k.restoreDocuments(&im)
+}
+
+func (k *KB) restoreDocuments(im *image) error {
 	last := int64(0)
 	for _, d := range im.Documents {
 		if d == nil || k.Document(d.ID) != nil || d.State == StateNone || d.State > StateDeleting || d.CreatedSeq <= last {
-			return nil, fmt.Errorf("kb: snapshot of %q: its documents are not in order", id)
+			return fmt.Errorf("kb: snapshot of %q: its documents are not in order", k.id)
 		}
 		last = d.CreatedSeq
 		if !im.Origins && d.Origin == "" && d.State != StateDeleting && k.Documents.fromOrigin(d.Source.URL) == nil {
@@ -121,7 +147,7 @@ func Restore(id string, data []byte) (*KB, error) {
 	}
 	k.assumeInitialLoadDone()
 	k.outdated = !im.Guards && k.phase == PhaseActive && (k.Access.Policy().Revision > 0 || slices.ContainsFunc(im.Documents, mayLackGuards))
-	return k, nil
+	return nil
 }
 
 // Outdated reports whether the state comes from an earlier release's snapshot, and may lack what this release derives

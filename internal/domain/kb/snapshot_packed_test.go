@@ -73,7 +73,7 @@ func readyKB(t testing.TB, docs int) *KB {
 func TestINV12_APackedSnapshotKeepsEveryField(t *testing.T) {
 	full := new(Document)
 	fillFields(reflect.ValueOf(full).Elem(), new(0), 0)
-	im := image{UID: "u", Documents: []*Document{full, {}, {Live: &Live{}}, readyKB(t, 1).Documents.list[0]}}
+	im := image{UID: "u", Documents: []*Document{full, {}, {Live: &Live{}}, readyKB(t, 1).Documents.table.pages[0].open[0]}}
 	want := string(encoded(t, im.encode))
 	var back image
 	if err := back.decode(encoded(t, im.pack)); err != nil {
@@ -89,7 +89,7 @@ func TestINV12_APackedSnapshotKeepsEveryField(t *testing.T) {
 
 // P9: else each document of a snapshot is read from JSON again.
 func TestAReadyDocumentHasNoRareFields(t *testing.T) {
-	rest := *readyKB(t, 1).Documents.list[0]
+	rest := *readyKB(t, 1).Documents.table.pages[0].open[0]
 	if rest.common(&fieldWriter{}); !isZero(&rest) {
 		t.Errorf("Document.common leaves %+v", rest)
 	}

@@ -34,7 +34,7 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 	if err := k.Versions.CheckRevision(revision, k.revision); err != nil {
 		return nil, nil, err
 	}
-	docs, err := k.toRestore(ids)
+	docs, err := k.toRestore(ids, revision)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,9 +59,9 @@ func (k *KB) RestoreTo(revision int64, ids []string, deleteNewer bool) (events [
 	return events, restored, nil
 }
 
-func (k *KB) toRestore(ids []string) (docs []*Document, err error) {
+func (k *KB) toRestore(ids []string, revision int64) (docs []*Document, err error) {
 	if len(ids) == 0 {
-		return slices.Collect(k.Documents.All), nil
+		return slices.Collect(k.Documents.View().mayDifferFrom(revision).All), nil
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		d, err := k.Find(id)

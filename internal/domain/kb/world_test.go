@@ -156,7 +156,7 @@ func observe(f failer, k *kb.KB, sources []kb.Source) string {
 		fmt.Fprintln(&b, image(f, d), image(f, k.Document(d.ID)))
 	}
 	for seq := range k.Revision() + 1 {
-		for d := range func(yield func(*kb.Document) bool) { k.Documents.After(seq, yield) } {
+		for d := range k.Documents.View().Between(seq+1, 1<<62).All {
 			fmt.Fprintln(&b, "after", seq, d.ID)
 		}
 	}

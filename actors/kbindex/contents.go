@@ -1,0 +1,92 @@
+package kbindex
+
+import (
+	"hash/maphash"
+	"iter"
+	"slices"
+
+	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search"
+)
+
+// contents records what an index has of each document. It keeps only hashes, so a million documents take no pointer.
+type contents map[uint64]uint64
+
+var contentSeed = maphash.MakeSeed()
+
+func hashID(id string) uint64 { return maphash.String(contentSeed, id) }
+
+func (c contents) set(id string, key segmentKey) {
+	c[hashID(id)] = maphash.Comparable(contentSeed, key)
+}
+
+func (c contents) has(id string, key segmentKey) bool {
+	return c[hashID(id)] == maphash.Comparable(contentSeed, key)
+}
+
+// remove forgets a document, and reports whether it was there.
+func (c contents) remove(id string) bool {
+	_, had := c[hashID(id)]
+	delete(c, hashID(id))
+	return had
+}
+
+// selection is the documents that an index should have: the searchable ones of a view.
+type selection struct {
+	view kb.View
+	// rewrite returns a document as it is in the index's generation; nil if that is the serving one.
+	rewrite func(*kb.Document) *kb.Document
+	// partial means that the index keeps the documents that it has besides these.
+	partial bool
+}
+
+// selected returns a document of the view as the index should have it, or nil.
+func (s selection) selected(d *kb.Document) *kb.Document {
+	switch {
+	case !retrieval.IsSearchable(d):
+		return nil
+	case s.rewrite != nil:
+		return s.rewrite(d)
+	}
+	return d
+}
+
+// of visits those of some documents that are selected.
+func (s selection) of(docs iter.Seq[*kb.Document]) iter.Seq[*kb.Document] {
+	return func(yield func(*kb.Document) bool) {
+		for d := range docs {
+			if d = s.selected(d); d != nil && !yield(d) {
+				return
+			}
+		}
+	}
+}
+
+// compare updates the descriptions in an engine. It returns the selected documents whose content the engine lacks,
+// and the ids that it should not have.
+func (s selection) compare(engine *search.Index, loaded contents, model *models.Model) (missing iter.Seq[*kb.Document], unwanted []string) {
+	if s.partial {
+		return s.of(s.view.All), nil
+	}
+	docs, present := s.view.Cursor(), make([]int64, 0, len(loaded))
+	engine.DescribeAll(func(id string) (search.Description, bool) {
+		d := s.selected(docs.Get(id))
+		if d == nil {
+			unwanted = append(unwanted, id)
+			return search.Description{}, false
+		}
+		if loaded.has(id, keyOf(d, model)) {
+			present = append(present, d.CreatedSeq)
+		}
+		return descriptionOf(d), true
+	})
+	slices.Sort(present)
+	return s.of(s.view.Except(present)), unwanted
+}
+
+// descriptionOf returns the name, date and metadata that searches see.
+func descriptionOf(d *kb.Document) search.Description {
+	return search.Description{Version: d.Live.Version, Name: d.Name, Date: d.OwnDate(&d.Live.Content), Metadata: d.Metadata, Types: d.Types}
+}
