@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -47,7 +48,19 @@ func (g *kbGrain) Receive(ctx actor.Context) {
 	if c, ok := ctx.Message().(grain.Call); ok && g.Loading() && !g.Draining() && isSearch(c) {
 		g.ensureWork().settings.fetch() // in parallel with the load
 	}
+	if g.kb != nil && g.kb.IsPaged() {
+		defer logIfSlow(&g.base, ctx.Message(), time.Now())
+	}
 	g.Core.Receive(ctx)
+}
+
+// slowMessage is how long one message may keep the other calls to a large knowledge base waiting.
+const slowMessage = 50 * time.Millisecond
+
+func logIfSlow(b *base, message any, began time.Time) {
+	if took := time.Since(began); took > slowMessage {
+		b.Log().Info("slow mailbox message", "type", fmt.Sprintf("%T", message), "milliseconds", took.Milliseconds())
+	}
 }
 
 // Vacant reports that the knowledge base is not known to exist, so that the cluster map omits its grain.

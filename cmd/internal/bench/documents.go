@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -25,7 +27,9 @@ type documentsBench struct {
 	corpus *corpus
 	given  *givenVectors
 	server *engineServer
-	asked  int // questions so far; none is repeated, because results are cached
+	slow   slowMessages
+	size   func() (int64, error) // of the store
+	asked  int                   // questions so far; none is repeated, because results are cached
 }
 
 func measureDocuments(ctx context.Context, args []string) (err error) {
@@ -36,6 +40,7 @@ func measureDocuments(ctx context.Context, args []string) (err error) {
 	flags.IntVar(&b.singles, "singles", 5000, "documents to add with one call each")
 	flags.StringVar(&b.python, "python", "", "a Python with tools/peers/requirements.txt; without it, only Granary is measured")
 	flags.StringVar(&b.store, "store", "embedded", "embedded or postgres")
+	keep := flags.String("keep", "", "a folder that keeps the embedded store; a later run with it skips the import")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -43,32 +48,45 @@ func measureDocuments(ctx context.Context, args []string) (err error) {
 		return errors.New("-documents must be a multiple of 10,000")
 	}
 	if b.store == "postgres" {
-		return onPostgres(ctx, *granary, "", func(s *engineServer, _ *pgx.Conn) error { return b.run(ctx, s) })
+		return onPostgres(ctx, *granary, "", func(s *engineServer, db *pgx.Conn) error {
+			b.size = func() (n int64, err error) {
+				err = db.QueryRow(ctx, `SELECT pg_database_size(current_database())`).Scan(&n)
+				return n, err
+			}
+			return b.run(ctx, s)
+		})
 	}
 	dir, err := os.MkdirTemp("", "granary-documents-*")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	b.size = func() (int64, error) { return b.server.onDisk() }
 	service := httptest.NewServer(b.given)
 	defer service.Close()
-	return b.run(ctx, &engineServer{granary: *granary, dir: filepath.Join(dir, "granary"),
+	return b.run(ctx, &engineServer{granary: *granary, dir: filepath.Join(cmp.Or(*keep, dir), "granary"),
 		settings: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n", service.URL, dims)})
 }
 
 func (b *documentsBench) run(ctx context.Context, s *engineServer) error {
-	b.server = s
+	b.server, s.log = s, &b.slow
 	defer s.stop()
 	create := func(ctx context.Context) error {
 		return s.call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"}, &granaryv1.CreateKnowledgeBaseResponse{})
 	}
-	steps := []func(context.Context) error{s.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.runPeer}
+	steps := []func(context.Context) error{s.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.failOver, b.runPeer}
+	if _, err := os.Stat(s.dir); err == nil {
+		steps = steps[3:]
+	}
 	if b.documents == 0 {
 		steps = append(steps[:2], b.addSingles)
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
+		}
+		if slow := b.slow.take(); len(slow) > 0 {
+			b.row("P16: mailbox during that step", "%d messages over 50 ms, the longest %s", len(slow), slices.Max(slow))
 		}
 	}
 	return nil
@@ -96,6 +114,7 @@ func recordMetadata(n int) map[string]string {
 
 func (b *documentsBench) load(ctx context.Context) error {
 	const ahead = 3 * importBatch
+	var uploads []time.Duration
 	tenths := []workCost{costOfChildren()}
 	total, err := b.settled(ctx, func() error {
 		for from := 0; from < b.documents; from += importBatch {
@@ -106,11 +125,17 @@ func (b *documentsBench) load(ctx context.Context) error {
 			if err := b.server.call(ctx, "DocumentService/BatchUpsertDocuments", r, new(granaryv1.BatchUpsertDocumentsResponse)); err != nil {
 				return err
 			}
+			if from%(b.documents/10) == b.documents/20/importBatch*importBatch {
+				took, err := b.uploadAndFind(ctx, len(uploads))
+				if uploads = append(uploads, took); err != nil {
+					return err
+				}
+			}
 			ready, endsTenth := from+importBatch, (from+importBatch)%(b.documents/10) == 0
 			if !endsTenth {
 				ready -= ahead
 			}
-			if err := b.server.awaitReady(ctx, ready); err != nil {
+			if err := b.server.awaitReady(ctx, ready+len(uploads)); err != nil {
 				return err
 			}
 			if endsTenth {
@@ -123,8 +148,9 @@ func (b *documentsBench) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	size, err := b.server.onDisk()
-	b.row("P15: import", "%.0f documents per CPU second; the last tenth at %.2f of the first; %s; data directory %s",
+	b.row("P15: an upload during the import", "found by keyword after %s, at most %s", ms(quantile(uploads, 0.5)), ms(slices.Max(uploads)))
+	size, err := b.size()
+	b.row("P15: import", "%.0f documents per CPU second; the last tenth at %.2f of the first; %s; stored %s",
 		float64(b.documents)/total.cpu.Seconds(), float64(tenths[1].since(tenths[0]).cpu)/float64(tenths[10].since(tenths[9]).cpu), total, megabytes(size))
 	return err
 }
@@ -139,7 +165,7 @@ func (b *documentsBench) addSingles(ctx context.Context) error {
 		err := inParallel(connections, b.singles, func(i int) error {
 			n := b.documents + i
 			return b.server.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("d", n), MediaType: "text/plain", Metadata: recordMetadata(n)},
+				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("single", int(k.GetDocumentCounts()["READY"])+i), MediaType: "text/plain", Metadata: recordMetadata(n)},
 				Source: &granaryv1.CreateDocumentRequest_Text{Text: b.corpus.passage(n)}}, new(granaryv1.CreateDocumentResponse))
 		})
 		if err != nil {
@@ -164,12 +190,14 @@ func (b *documentsBench) restart(ctx context.Context) error {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
+	began := time.Now()
 	err := b.ask(ctx, "")
+	waited := time.Since(began)
 	first, _ := s.cpu()
 	err = errors.Join(err, s.calm(ctx))
 	all, _ := s.cpu()
 	memory, _ := s.resident()
-	b.row("P16: start", "first hit after %.1f CPU s, idle after %.1f; %s resident; peak so far %s", first.Seconds(), all.Seconds(), memory, megabytes(s.peak))
+	b.row("P16: start", "first hit after %.1f CPU s and %.1f s, idle after %.1f; %s resident; peak so far %s", first.Seconds(), waited.Seconds(), all.Seconds(), memory, megabytes(s.peak))
 	return err
 }
 
@@ -215,6 +243,7 @@ func (b *documentsBench) recall(ctx context.Context) (err error) {
 
 func (b *documentsBench) erase(ctx context.Context) error {
 	remove := func(n int) error {
+		n += rand.IntN(importBatch) // a kept store lacks those of earlier runs
 		return b.server.call(ctx, "DocumentService/DeleteDocument", &granaryv1.DeleteDocumentRequest{Name: fmt.Sprint("knowledgeBases/kb/documents/d", n)}, new(emptypb.Empty))
 	}
 	for i, name := range []string{"the first erasure after a start", "a later erasure"} {

@@ -30,6 +30,8 @@ type engineServer struct {
 	memory                 int64 // bytes that it should keep within; 0: any
 	peak                   int64 // resident bytes, of all its lives that have ended
 
+	log io.Writer // gets the log from level info; nil: errors are printed
+
 	access func(document int) *granaryv1.AccessRule // nil: documents have no rule
 }
 
@@ -44,6 +46,9 @@ func (s *engineServer) start(ctx context.Context) (err error) {
 	cmd := exec.CommandContext(ctx, s.granary, "serve", "--dev", "--tier", "unlimited", "--log-level", "error",
 		"--data", s.dir, "--listen", s.address, "--metrics", "127.0.0.1:0", "--config", config)
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, childAttributes()
+	if s.log != nil {
+		cmd.Stderr, cmd.Args = s.log, append(cmd.Args, "--log-level", "info")
+	}
 	if s.memory > 0 { // what a server takes for itself in a container of that size
 		cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%d", s.memory/4*3/10*9))
 	}

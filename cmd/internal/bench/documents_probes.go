@@ -1,0 +1,90 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// slowMessages reads from a server's log how long messages held a mailbox, and prints warnings and errors.
+type slowMessages struct {
+	mu      sync.Mutex
+	pending []byte // the start of a line
+	took    []time.Duration
+}
+
+var slowMessageLine = regexp.MustCompile(`slow mailbox message.*milliseconds\D+(\d+)`)
+
+func (s *slowMessages) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lines := bytes.Split(append(s.pending, p...), []byte("\n"))
+	s.pending = lines[len(lines)-1]
+	for _, line := range lines[:len(lines)-1] {
+		if m := slowMessageLine.FindSubmatch(line); m != nil {
+			took, _ := time.ParseDuration(string(m[1]) + "ms")
+			s.took = append(s.took, took)
+		} else if !bytes.Contains(line, []byte("INFO")) {
+			note("%s", line)
+		}
+	}
+	return len(p), nil
+}
+
+func (s *slowMessages) take() (took []time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	took, s.took = s.took, nil
+	return took
+}
+
+// uploadAndFind adds a document, and returns how long it takes until a keyword search finds it.
+func (b *documentsBench) uploadAndFind(ctx context.Context, n int) (time.Duration, error) {
+	began, word := time.Now(), fmt.Sprint(7_000_000+n)
+	err := b.server.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
+		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "kb", MediaType: "text/plain"}, Source: &granaryv1.CreateDocumentRequest_Text{Text: "Invoice " + word}},
+		new(granaryv1.CreateDocumentResponse))
+	search := &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: word, Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}
+	for found := new(granaryv1.SearchResponse); err == nil && len(found.GetHits()) == 0; {
+		err = errors.Join(pause(ctx, 10*time.Millisecond), b.server.call(ctx, "SearchService/Search", search, found))
+	}
+	return time.Since(began), err
+}
+
+// failOver adds a second node, kills the one that has the knowledge base, and searches through the other.
+func (b *documentsBench) failOver(ctx context.Context) error {
+	if b.store != "postgres" {
+		return nil
+	}
+	gossip, _ := freeAddress(ctx) // the server reports an empty address
+	actors, _ := freeAddress(ctx)
+	shared, _, _ := strings.Cut(b.server.settings, "cluster:")
+	owner, other := b.server, &engineServer{granary: b.server.granary, dir: b.server.dir + "2",
+		settings: shared + fmt.Sprintf("node: second\ncluster: {gossip: %q, actors: %q}\n", gossip, actors)}
+	defer other.stop()
+	if err := exec.CommandContext(ctx, "cp", "-a", owner.dir, other.dir).Run(); err != nil { // its keys, with their permissions
+		return err
+	}
+	if err := other.start(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(pause(ctx, 10*time.Second), b.ask(ctx, "")); err != nil {
+		return err
+	}
+	if memory, _ := other.resident(); memory.own > 50e6+500*int64(b.documents) { // it has moved
+		owner, other = other, owner
+	}
+	began := time.Now()
+	b.server = other
+	err := errors.Join(owner.cmd.Process.Kill(), b.ask(ctx, ""))
+	b.row("P16: failover", "first hit %.1f s after kill -9 of its node", time.Since(began).Seconds())
+	return err
+}
