@@ -35,14 +35,14 @@ func RestoreKB(ctx context.Context, store journal.Store, id journal.Identity, sn
 	return kb.RestorePaged(id.ID, snapshot, func(name string) ([]byte, error) {
 		part, err := store.LoadSnapshot(ctx, id.Shard(name))
 		if errors.Is(err, journal.ErrNotFound) { // which would mean that there is no snapshot
-			err = errPartMissing
+			err = ErrPartMissing
 		}
 		return part.State, err
 	})
 }
 
-// errPartMissing is expected only if a newer snapshot has replaced the one being read.
-var errPartMissing = fmt.Errorf("%w: it is missing", journal.ErrCorrupt)
+// ErrPartMissing is expected only if a newer snapshot has replaced the one being read.
+var ErrPartMissing = fmt.Errorf("%w: it is missing", journal.ErrCorrupt)
 
 // Save stores the parts that the store lacks, and then the snapshot at a position. That commit deletes the obsolete parts,
 // so the stored snapshot is complete at any time.

@@ -145,9 +145,12 @@ func replay(ctx context.Context, store Store, id journal.Identity, chain journal
 
 // fold reads a grain's state from a store. It calls load with the snapshot, if there is one, and then apply.
 func fold(ctx context.Context, store Store, id journal.Identity, load func([]byte) error, apply func(journal.Event, kb.Event) error) error {
-	snapshot, err := store.LoadSnapshot(ctx, id)
-	if err == nil {
-		err = load(snapshot.State)
+	var snapshot journal.Snapshot
+	err := grain.ErrPartMissing
+	for try := 0; try < 5 && errors.Is(err, grain.ErrPartMissing); try++ {
+		if snapshot, err = store.LoadSnapshot(ctx, id); err == nil {
+			err = load(snapshot.State)
+		}
 	}
 	if err != nil && !errors.Is(err, journal.ErrNotFound) {
 		return err

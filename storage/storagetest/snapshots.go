@@ -76,6 +76,7 @@ func indexPromises() []promise {
 	return []promise{
 		{"IndexComesBackAsItWas", indexComesBack},
 		{"N5_I3_ShardsAreFencedReplacedAndErased", indexShards},
+		{"N5_I3_PartsGoWithTheSnapshotThatObsoletesThem", snapshotParts},
 		{"LargeIndexIsReplacedAsAWhole", largeIndexReplaced},
 	}
 }
@@ -268,6 +269,30 @@ func indexShards(t *testing.T, s *suite) {
 	want(grain("acme", "note"))
 	if got, err := s.Journal.LoadIndex(s.ctx, id.Shard("a")); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("read %d bytes of a shard: %v", len(got), err)
+	}
+	must(t, s.Journal.Erase(s.ctx, f))
+	want(id)
+}
+
+func snapshotParts(t *testing.T, s *suite) {
+	id := grain("acme", "notes")
+	f, _, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: "n1"})
+	must(t, err)
+	must(t, s.Journal.Append(s.ctx, f, journal.Batch{Events: []journal.Event{{Seq: 1, Type: "test", Time: time.Now()}}}))
+	want := func(id journal.Identity, names ...string) {
+		t.Helper()
+		if got, err := s.Journal.SnapshotParts(s.ctx, id); err != nil || !slices.Equal(got, names) {
+			t.Fatalf("parts of %s: %v, %v; want %v", id, got, err, names)
+		}
+	}
+	for _, snap := range []journal.Snapshot{{Seq: 1, Part: "a"}, {Part: "b"}, {Seq: 1, Obsolete: []string{"b"}}, {Obsolete: []string{"a"}}} {
+		snap.State = []byte("state " + snap.Part)
+		must(t, s.Journal.SaveSnapshot(s.ctx, f, snap))
+	}
+	want(id, "a") // the older snapshot was ignored
+	want(grain("other", "notes"))
+	if got, err := s.Journal.LoadSnapshot(s.ctx, id.Shard("a")); err != nil || string(got.State) != "state a" {
+		t.Errorf("read the part %q: %v", got.State, err)
 	}
 	must(t, s.Journal.Erase(s.ctx, f))
 	want(id)
