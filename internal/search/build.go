@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -109,7 +110,7 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	case d.RescoringVectors != nil && len(d.RescoringVectors) != len(d.Chunks):
 		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
 	}
-	b.seg.docs = append(b.seg.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, mediaType: d.MediaType,
+	b.seg.docs = append(b.seg.docs, docMeta{id: strings.Clone(d.ID), attempt: strings.Clone(d.Attempt), title: strings.Clone(d.Title), mediaType: d.MediaType,
 		language: d.Language, created: filter.Nanos(d.Created), outline: outlineOf(d.Title, d.Chunks)})
 	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Date: d.Date, Metadata: d.Metadata, Types: d.Types}))
 	for i := range d.Chunks {

@@ -135,7 +135,7 @@ func (s *Segment) buildColumns() (columns, int64) {
 		if desc.date != 0 {
 			days.add(doc, columnValue{text: time.Unix(0, desc.date).UTC().Format(time.DateOnly), typ: kb.ValueTime})
 		}
-		for _, e := range desc.metadata {
+		for e := range desc.metadata.All {
 			b := byKey[e.Key]
 			if b == nil {
 				b = new(columnBuilder)
@@ -248,7 +248,7 @@ func (s *segView) matchingChunks(f *filter.Filter) bitmap {
 func (s *Segment) readFields(doc uint32, to *filter.Document) {
 	d, desc := &s.docs[doc], s.descs[doc].Load()
 	to.ID, to.Title, to.MediaType, to.Language, to.Created = d.id, d.title, d.mediaType, d.language, d.created
-	to.Name, to.Version, to.Date, to.Metadata = desc.name, desc.version, desc.date, desc.metadata
+	to.Name, to.Version, to.Date, to.Metadata = desc.name, desc.version, desc.date, desc.metadata.Unpack(to.Metadata)
 }
 
 // Matches evaluates a filter that does not refer to pages on a document outside an index. f may be nil.

@@ -1,8 +1,8 @@
 package search
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -23,25 +23,32 @@ type Description struct {
 type storedDescription struct {
 	version  int64
 	name     string
-	date     int64          // see [filter.Nanos]
-	metadata []filter.Entry // sorted by key
+	date     int64         // see [filter.Nanos]
+	metadata filter.Packed // sorted by key
 }
 
 func newDescription(d Description) *storedDescription {
-	out := &storedDescription{version: d.Version, name: d.Name, date: filter.Nanos(d.Date)}
-	for key, value := range d.Metadata {
-		out.metadata = append(out.metadata, filter.Entry{Key: key, Value: value, Type: d.Types[key]})
+	keys, packed := make([]string, 0, 8), make([]byte, 0, 256)
+	for key := range d.Metadata {
+		keys = append(keys, key)
 	}
-	slices.SortFunc(out.metadata, func(a, b filter.Entry) int { return cmp.Compare(a.Key, b.Key) })
-	return out
+	slices.Sort(keys)
+	for _, key := range keys {
+		packed = filter.AppendPacked(packed, key, d.Metadata[key], d.Types[key])
+	}
+	return &storedDescription{version: d.Version, name: strings.Clone(d.Name), date: filter.Nanos(d.Date), metadata: filter.Packed(packed)}
 }
 
 // equals reports whether now has the same content as d.
 func (d *storedDescription) equals(now Description) bool {
-	return d.version == now.Version && d.name == now.Name && d.date == filter.Nanos(now.Date) && len(d.metadata) == len(now.Metadata) && !slices.ContainsFunc(d.metadata, func(p filter.Entry) bool {
-		value, there := now.Metadata[p.Key]
-		return !there || value != p.Value || now.Types[p.Key] != p.Type
-	})
+	left := len(now.Metadata)
+	for e := range d.metadata.All {
+		if value, there := now.Metadata[e.Key]; !there || value != e.Value || now.Types[e.Key] != e.Type {
+			return false
+		}
+		left--
+	}
+	return left == 0 && d.version == now.Version && d.name == now.Name && d.date == filter.Nanos(now.Date)
 }
 
 // descriptions holds the description of each document in a segment. Each is replaced atomically.

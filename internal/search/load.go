@@ -51,13 +51,16 @@ type decoder struct {
 	left uint64 // bytes of the payload not read yet
 	err  error
 
-	reserved  reservation
-	omitted   omittedPlanes
-	authentic bool
-	omitCodes bool            // build none for a set that is stored without them
-	digests   bool            // the snapshot is of digestsVersion
-	analyzer  analyzerVersion // the oldest of the segments read so far
-	scratch   [256]byte
+	reserved    reservation
+	omitted     omittedPlanes
+	authentic   bool
+	omitCodes   bool            // build none for a set that is stored without them
+	digests     bool            // the snapshot is of digestsVersion
+	analyzer    analyzerVersion // the oldest of the segments read so far
+	scratch     [256]byte
+	unsummed    []byte  // short reads that sum has not seen yet
+	last        docMeta // the previous document
+	packed, key []byte  // buffers for metadata
 }
 
 // readSize is how many bytes are read at a time. Reads of this size bypass the buffer.
@@ -100,6 +103,7 @@ func (d *decoder) run(v *View) error {
 	if d.err == nil && d.left != 0 {
 		d.fail("bytes left over")
 	}
+	d.flushSum()
 	sum := d.sum.sum
 	d.left = 4
 	if got := d.u32(); d.err == nil && got != sum {
@@ -164,12 +168,22 @@ func (d *decoder) fill(p []byte) bool {
 func (d *decoder) read(p []byte) error {
 	for len(p) > 0 {
 		n, err := d.r.Read(p[:min(len(p), readSize)])
-		_, _ = d.sum.Write(p[:n]) // never fails
+		if n <= len(d.scratch) && len(d.unsummed) < 8*len(d.scratch) {
+			d.unsummed = append(d.unsummed, p[:n]...)
+		} else {
+			d.flushSum()
+			_, _ = d.sum.Write(p[:n]) // never fails
+		}
 		if p = p[n:]; err != nil && len(p) > 0 {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d *decoder) flushSum() {
+	_, _ = d.sum.Write(d.unsummed) // never fails
+	d.unsummed = d.unsummed[:0]
 }
 
 // number reads n ≤ 8 bytes as a little-endian number.
@@ -186,15 +200,26 @@ func (d *decoder) u32() uint32 { return uint32(d.number(4)) }
 
 func (d *decoder) u64() uint64 { return d.number(8) }
 
-func (d *decoder) text() string {
+func (d *decoder) text() string { return string(d.textBytes()) }
+
+// textLike is text, and shares the memory of like if that is equal.
+func (d *decoder) textLike(like string) string {
+	if b := d.textBytes(); string(b) != like {
+		return string(b)
+	}
+	return like
+}
+
+// textBytes reads a text that is valid until the next read.
+func (d *decoder) textBytes() []byte {
 	n := int(d.u32())
 	if n < 0 || n > len(d.scratch) {
-		return string(d.take(n))
+		return d.take(n)
 	}
 	if !d.fill(d.scratch[:n]) {
-		return ""
+		return nil
 	}
-	return string(d.scratch[:n])
+	return d.scratch[:n]
 }
 
 func (d *decoder) blob() []byte { return d.take(int(d.u32())) }
@@ -325,19 +350,22 @@ func (v *segView) markDeadChunks() {
 
 func (d *decoder) doc() (docMeta, *storedDescription) {
 	m, desc := docMeta{id: d.text()}, &storedDescription{version: int64(d.u64())}
-	m.attempt, desc.name = d.text(), d.text()
-	m.title, m.mediaType, m.language, m.created = d.text(), d.text(), d.text(), int64(d.u64())
+	m.attempt, desc.name = d.text(), d.textLike(m.id)
+	m.title, m.mediaType, m.language, m.created = d.textLike(desc.name), d.textLike(d.last.mediaType), d.textLike(d.last.language), int64(d.u64())
+	d.last, d.packed = m, d.packed[:0]
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
-		p := filter.Entry{Key: d.text(), Value: d.text()}
-		if p.Key == outlineKey {
-			m.outline = p.Value
+		key := d.textBytes()
+		if string(key) == outlineKey {
+			m.outline = d.text()
 			continue
 		}
-		if n := len(desc.metadata); n > 0 && desc.metadata[n-1].Key >= p.Key {
+		if len(d.packed) > 0 && string(d.key) >= string(key) {
 			d.fail("metadata out of order")
 		}
-		desc.metadata = append(desc.metadata, p)
+		d.key = append(d.key[:0], key...)
+		d.packed = filter.AppendPacked(d.packed, d.key, d.textBytes(), 0)
 	}
+	desc.metadata = filter.Packed(d.packed)
 	if m.id == "" {
 		d.fail("a document without an id")
 	}
@@ -354,8 +382,8 @@ func (d *decoder) terms(chunks int) termDict {
 		d.fail("the terms of a segment do not fit together")
 		return termDict{}
 	}
-	for i := range n {
-		if i > 0 && string(t.term(i-1)) >= string(t.term(i)) || !d.authentic && !validPostings(t.list(i), chunks) {
+	for i := 0; i < n && !d.authentic; i++ {
+		if i > 0 && string(t.term(i-1)) >= string(t.term(i)) || !validPostings(t.list(i), chunks) {
 			d.fail("a term is out of order or its postings are broken")
 			return termDict{}
 		}

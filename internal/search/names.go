@@ -98,7 +98,7 @@ func (s *Segment) setDescription(doc uint32, d *storedDescription) {
 	if was.name != d.name {
 		s.browse.dictionaries[SuggestName].invalidate()
 	}
-	if was.date != d.date || !slices.Equal(was.metadata, d.metadata) {
+	if was.date != d.date || was.metadata != d.metadata {
 		s.browse.columns.invalidate()
 		s.labelBlocks(s.isRecord(doc))[doc/labelBlock].invalidate()
 	}

@@ -203,7 +203,7 @@ func (s *Segment) buildLabels(from, to int, records bool) (keys []uint64) {
 		}
 		desc, language, first := s.descs[doc].Load(), s.docs[doc].language, len(keys)
 		keys = appendDateLabels(keys, desc.date)
-		for _, e := range desc.metadata {
+		for e := range desc.metadata.All {
 			// Small numbers, such as a priority, match the numbers of a query by accident.
 			if len(e.Value) > maxLabelBytes || e.Type == kb.ValueBoolean || len(e.Value) < 3 && isNumber(e.Value) {
 				continue

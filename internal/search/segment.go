@@ -203,17 +203,13 @@ func (s *Segment) measure() {
 	for i := range s.docs {
 		d := &s.docs[i]
 		desc := s.descs[i].Load()
-		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(desc.name)+len(d.title)+len(d.mediaType)+len(d.language)+len(d.outline))
-		for _, p := range desc.metadata {
-			n += metadataOverhead + int64(len(p.Key)+len(p.Value))
-		}
+		n += docOverhead + int64(len(d.id)+len(d.attempt)+len(desc.name)+len(d.title)+len(d.outline)+len(desc.metadata))
 	}
 	s.fixedBytes = n + segmentOverhead
 }
 
 // Sizes of the fixed parts on a 64-bit machine.
 const (
-	docOverhead      = 184
-	metadataOverhead = 40
-	segmentOverhead  = 512
+	docOverhead     = 176
+	segmentOverhead = 512
 )

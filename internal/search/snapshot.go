@@ -9,6 +9,8 @@ import (
 	"math"
 	"slices"
 	"unsafe"
+
+	"granary.dev/granary/internal/search/filter"
 )
 
 // The snapshot format is little-endian:
@@ -243,14 +245,15 @@ func (e *encoder) doc(d *docMeta, desc *storedDescription) {
 	e.text(d.mediaType)
 	e.text(d.language)
 	e.u64(uint64(d.created))
+	metadata := desc.metadata.Unpack(make([]filter.Entry, 0, 8))
 	if d.outline == "" || e.legacy {
-		e.u32(uint32(len(desc.metadata)))
+		e.u32(uint32(len(metadata)))
 	} else {
-		e.u32(uint32(len(desc.metadata)) + 1)
+		e.u32(uint32(len(metadata)) + 1)
 		e.text(outlineKey)
 		e.text(d.outline)
 	}
-	for _, p := range desc.metadata {
+	for _, p := range metadata {
 		e.text(p.Key)
 		e.text(p.Value)
 	}

@@ -88,5 +88,6 @@ func (n *Node) capIndexes() (*search.Memory, error) {
 	}
 	m := search.NewMemory(cmp.Or(n.cfg.Memory.Indexes, max(serverMemory()/3, leastIndexes)), dir, n.log)
 	n.beside("indexes", func(ctx context.Context) { m.Run(ctx, n.shrink) })
+	n.beside("garbage collection", paceCollector)
 	return m, nil
 }

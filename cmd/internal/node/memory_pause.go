@@ -1,11 +1,15 @@
 package node
 
 import (
+	"context"
 	"math"
+	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/actors/grain"
 )
 
 const (
@@ -43,4 +47,25 @@ func (c *pausable) pause() {
 		c.setPercent(percent)
 		c.ended.Store(time.Now().UnixNano())
 	})
+}
+
+// minHeapGrowth is how many bytes a large heap may grow by between two collections, at least.
+const minHeapGrowth = 384 << 20
+
+// gcPercent lets a large heap grow by its part that has pointers, because only that part makes a collection expensive.
+// Go's default would reserve as much again for vectors, postings and packed documents.
+func gcPercent(live, withPointers uint64) int {
+	return int(min(100, max(20, 100*max(minHeapGrowth, withPointers)/max(1, live))))
+}
+
+// paceCollector applies gcPercent until ctx ends. GOGC wins, as in any Go program.
+func paceCollector(ctx context.Context) {
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+	for percent := 100; os.Getenv("GOGC") == "" && grain.Sleep(ctx, time.Second) == nil; {
+		metrics.Read(heap)
+		if next := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64()); next != percent {
+			percent = next
+			collector.setPercent(percent)
+		}
+	}
 }
