@@ -100,7 +100,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 		return decision{}, err
 	}
 	lister := newLister(g)
-	visit, err := lister.Iterate(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
+	q, err := kbread.NewQuery(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()}, nil)
 	if err != nil {
 		return decision{}, err
 	}
@@ -113,7 +113,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	selected, out := lister.Select(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
 	var bytes int
-	for d := range visit {
+	for d := range q.InCreationOrder(lister.Docs) {
 		if !selected(d) || !kbread.MatchesFilter(filter, d) {
 			continue
 		}

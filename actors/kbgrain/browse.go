@@ -3,7 +3,6 @@ package kbgrain
 import (
 	"cmp"
 	"context"
-	"iter"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
@@ -24,13 +23,16 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	filter, err := retrieval.ParseDocumentFilter(r.GetFilter(), m.GetHeader())
 	slow := filter != nil || g.kb.Documents.Len() > maxListedOnMailbox
 	var l *kbread.Lister
-	var visit iter.Seq[*kb.Document]
+	var q *kbread.Query
 	g.asCaller(m, func() {
 		if l = newLister(g); slow {
 			l.Docs, l.State = g.kb.Documents.View(), g.ensureWork().progress.frozenStates()
 		}
 		if err == nil {
-			visit, err = l.Iterate(g.kb, r)
+			q, err = kbread.NewQuery(g.kb, r, filter)
+		}
+		if err == nil && slow && (filter != nil || r.GetOrderBy() != "" || r.GetCount() || len(r.GetStates()) > 0) {
+			useIndex(g, l, filter != nil || r.GetOrderBy() != "")
 		}
 		if !r.GetCount() && r.GetBatch() != "" {
 			out.StateCounts = kbread.CountBatch(g.kb, r.GetBatch())
@@ -39,9 +41,10 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	var page kbread.Page
 	list := func(ctx context.Context) error {
 		if err == nil {
-			page, err = l.List(r, visit, func(d *kb.Document) bool {
-				return filter == nil || cmp.Or(ctx.Err(), c.Context().Err()) == nil && kbread.MatchesFilter(filter, d)
-			})
+			either, cancel := context.WithCancel(c.Context())
+			defer cancel()
+			defer context.AfterFunc(ctx, cancel)()
+			page = l.List(either, q)
 		}
 		return cmp.Or(ctx.Err(), c.Context().Err())
 	}
@@ -63,6 +66,28 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 			reply(g, c, m)
 		}
 	})
+}
+
+// useIndex gives a lister the search index, if that is ready. A list never waits for it, but may load that of a large
+// knowledge base for the next one.
+func useIndex(g *kbGrain, l *kbread.Lister, load bool) {
+	if load && l.Docs.Len() > maxListedOnMailbox {
+		g.work.index.Load()
+	}
+	view, index := g.work.index.Committed()
+	if view == nil || g.kb.Documents.Count(kb.StateReady) < l.Docs.Len()/2 {
+		return
+	}
+	expiry := g.kb.Documents.NextExpiry()
+	l.HidesNone = g.kb.Access.HidesNone() && (expiry.IsZero() || expiry.After(g.cfg.Now()))
+	l.Index = &kbread.Index{View: view, Committed: index.Document, Unindexed: g.kb.Documents.Unindexed()}
+	for _, wr := range g.Uncommitted() {
+		for _, e := range wr.Effects {
+			if d := cmp.Or(e.After, e.Before); d != nil {
+				l.Index.Uncommitted = append(l.Index.Uncommitted, d)
+			}
+		}
+	}
 }
 
 // pageReply completes a response. It omits the documents that were deleted or hidden while the page was made.

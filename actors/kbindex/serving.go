@@ -45,6 +45,14 @@ func (m *Manager) Select(t *retrieval.Target) {
 	t.Texts = ix.textCache(m.cfg.Cache, m.core.ID())
 }
 
+// Committed returns the serving index if it is ready and has all committed changes, or else nil. It loads nothing.
+func (m *Manager) Committed() (*search.View, *retrieval.Index) {
+	if ix := m.serving; ix != nil && ix.ready && ix.engine.View().Revision() == uint64(m.core.Committed()) {
+		return ix.engine.View(), &ix.Index
+	}
+	return nil, nil
+}
+
 // Pin protects an index from eviction during a search.
 type Pin struct{ ix *index }
 

@@ -3,6 +3,7 @@ package kbread
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"iter"
 	"math"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/column"
 	"granary.dev/granary/internal/search/filter"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -22,6 +24,9 @@ type Lister struct {
 	Docs  kb.View
 	Hides func(*kb.Document) bool             // by access rules or expiry
 	State func(*kb.Document) kb.DocumentState // as clients see it
+
+	Index     *Index // nil: the documents are scanned
+	HidesNone bool   // Hides is false for all documents
 }
 
 // Page is a page of a list.
@@ -31,54 +36,125 @@ type Page struct {
 	StateCounts   map[string]int64 // only if the request asks to count
 }
 
-// List returns a page of documents, in order of creation or sorted by a field. visit is the result of
-// [Lister.Iterate], and inFilter applies the request's filter expression.
-func (l *Lister) List(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document], inFilter func(*kb.Document) bool) (out Page, err error) {
-	matches, inState := l.listFilter(r), l.stateFilter(r.GetStates())
-	listed := func(d *kb.Document) bool { return matches(d) && inFilter(d) }
-	if r.GetOrderBy() == "" {
-		out = l.listPage(r, visit, listed)
-	} else {
-		out.Documents, out.NextPageToken, err = sortedPage(l.Docs, r, func(d *kb.Document) bool { return inState(d) && listed(d) })
-	}
-	if err == nil && r.GetCount() && (r.GetPageToken() != "" || r.GetAfter() != "" || r.GetOrderBy() != "") {
-		out.StateCounts = l.listPage(r, l.Docs.All, listed).StateCounts // includes earlier pages
-	}
-	return out, err
+// Query is a validated request for a list.
+type Query struct {
+	request *granaryv1.ListDocumentsRequest
+	filter  *filter.Filter
+	order   documentOrder
+	after   *column.SortKey // nil for the first page
+	first   int64           // no listed document has a lower CreatedSeq
 }
 
-// listPage fills a page and counts by state in a single pass. With many documents, memory access dominates the time.
-func (l *Lister) listPage(r *granaryv1.ListDocumentsRequest, visit iter.Seq[*kb.Document], listed func(*kb.Document) bool) (out Page) {
-	inState := l.stateFilter(r.GetStates())
-	size, skip := wire.PageSize(r.GetPageSize(), 1000), r.GetSkip()
-	var counts [kb.StateDeleting + 1]int64
-	var last int64
-	for d := range visit {
-		if !listed(d) {
-			continue
+// NewQuery resolves the order and the cursor of a request, on the mailbox. f replaces its filter expression.
+func NewQuery(k *kb.KB, r *granaryv1.ListDocumentsRequest, f *filter.Filter) (_ *Query, err error) {
+	q := &Query{request: r, filter: f, order: creationOrder(r.GetOrder() == granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST)}
+	from, valid := int64(0), true
+	switch {
+	case r.GetOrderBy() != "":
+		if q.order, err = parseOrder(r); err == nil && r.GetPageToken() != "" {
+			q.after = new(column.SortKey)
+			*q.after, valid = parseSortToken(r.GetPageToken())
 		}
-		counts[l.State(d)]++
+	case r.GetPageToken() != "":
+		from, valid = wire.ParsePageToken(r.GetPageToken(), "d")
+	case r.GetAfter() != "":
+		if from = k.CreatedSeq(wire.ResourceID(r.GetAfter())); from == 0 {
+			return nil, wire.UnknownCursorError(r.GetAfter())
+		}
+	}
+	if !valid {
+		return nil, wire.PageTokenError()
+	}
+	if from != 0 {
+		q.after = new(q.order.KeyOf("", kb.ValueText, from))
+	}
+	if r.GetBatch() != "" {
+		var counts map[kb.DocumentState]int
+		if counts, q.first = k.Batch(r.GetBatch()); len(counts) == 0 {
+			q.first = math.MaxInt64
+		}
+	}
+	return q, err
+}
+
+func (q *Query) pageSize() int { return wire.PageSize(q.request.GetPageSize(), 1000) }
+
+// InCreationOrder yields the candidates for a page, in the query's direction.
+func (q *Query) InCreationOrder(docs kb.View) iter.Seq[*kb.Document] {
+	first, last := q.first, int64(math.MaxInt64)
+	switch {
+	case q.after == nil || q.request.GetOrderBy() != "":
+	case q.order.Descending:
+		last = q.after.Created - 1
+	default:
+		first = max(first, min(q.after.Created, last-1)+1)
+	}
+	if q.order.Descending { // also for a sort: values often rise with time, and it is fastest if the best come first
+		return docs.Between(first, last).Backward
+	}
+	return docs.Between(first, last).All
+}
+
+// List returns a page of documents. If ctx ends, a page with a filter expression or from the index is incomplete.
+func (l *Lister) List(ctx context.Context, q *Query) Page {
+	matches := l.listFilter(q.request)
+	listed := func(d *kb.Document) bool {
+		return matches(d) && (q.filter == nil || ctx.Err() == nil && MatchesFilter(q.filter, d))
+	}
+	if l.Index != nil {
+		if out, ok := l.listIndexed(ctx, q, listed); ok {
+			return out
+		}
+	}
+	candidates := q.InCreationOrder(l.Docs)
+	if q.request.GetOrderBy() != "" {
+		candidates = l.sorted(q, candidates, listed)
+	}
+	out := l.page(q, candidates, listed)
+	if q.request.GetCount() {
+		out.StateCounts = l.countStates(l.Docs.Between(q.first, math.MaxInt64).All, listed)
+	}
+	return out
+}
+
+// page fills a page from candidates that are in the query's order.
+func (l *Lister) page(q *Query, candidates iter.Seq[*kb.Document], listed func(*kb.Document) bool) (out Page) {
+	inState, size, skip := l.stateFilter(q.request.GetStates()), q.pageSize(), q.request.GetSkip()
+	for d := range candidates {
 		switch {
-		case out.NextPageToken != "" || !inState(d):
+		case !inState(d) || !listed(d):
 		case skip > 0:
 			skip--
 		case len(out.Documents) < size:
-			out.Documents, last = append(out.Documents, d), d.CreatedSeq
+			out.Documents = append(out.Documents, d)
 		default:
-			if out.NextPageToken = wire.FormatPageToken("d", last); !r.GetCount() {
-				return out
-			}
-		}
-	}
-	if r.GetCount() {
-		out.StateCounts = make(map[string]int64)
-		for state, n := range counts {
-			if n > 0 {
-				out.StateCounts[kb.DocumentState(state).String()] = n
-			}
+			out.NextPageToken = q.tokenAfter(out.Documents[size-1])
+			return out
 		}
 	}
 	return out
+}
+
+func (q *Query) tokenAfter(d *kb.Document) string {
+	if q.request.GetOrderBy() == "" {
+		return wire.FormatPageToken("d", d.CreatedSeq)
+	}
+	return sortToken(q.order.keyOf(d))
+}
+
+func (l *Lister) countStates(candidates iter.Seq[*kb.Document], listed func(*kb.Document) bool) map[string]int64 {
+	counts := make(map[string]int64)
+	for d := range candidates {
+		if listed(d) {
+			counts[l.State(d).String()]++
+		}
+	}
+	return counts
+}
+
+// hasFieldFilters reports whether a request sets any of the fields that [Lister.listFilter] reads.
+func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
+	return cmp.Or(r.GetBatch(), r.GetNameContains(), r.GetOriginPrefix(), r.GetDisplayName()) != "" || r.GetWithoutOrigin() || len(r.GetSha256()) > 0
 }
 
 // listFilter returns a predicate for all filters of a request except the states and the filter expression.
@@ -101,38 +177,6 @@ func (l *Lister) stateFilter(states []granaryv1.DocumentState) func(*kb.Document
 	return func(d *kb.Document) bool {
 		return len(states) == 0 || slices.Contains(states, granaryv1.DocumentState(l.State(d)))
 	}
-}
-
-// Iterate iterates over the candidates for a list, in its order, starting after its page token or cursor.
-// Call it on the mailbox; the iterator reads only Docs.
-func (l *Lister) Iterate(k *kb.KB, r *granaryv1.ListDocumentsRequest) (iter.Seq[*kb.Document], error) {
-	var from int64
-	switch {
-	case r.GetOrderBy() != "": // has tokens of its own
-	case r.GetPageToken() != "":
-		var ok bool
-		if from, ok = wire.ParsePageToken(r.GetPageToken(), "d"); !ok {
-			return nil, wire.PageTokenError()
-		}
-	case r.GetAfter() != "":
-		if from = k.CreatedSeq(wire.ResourceID(r.GetAfter())); from == 0 {
-			return nil, wire.UnknownCursorError(r.GetAfter())
-		}
-	}
-	first := int64(0)
-	if r.GetBatch() != "" {
-		var counts map[kb.DocumentState]int
-		if counts, first = k.Batch(r.GetBatch()); len(counts) == 0 {
-			return func(func(*kb.Document) bool) {}, nil
-		}
-	}
-	if r.GetOrder() != granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST {
-		return l.Docs.Between(max(min(from, math.MaxInt64-1)+1, first), math.MaxInt64).All, nil
-	}
-	if from == 0 {
-		from = math.MaxInt64
-	}
-	return l.Docs.Between(first, from-1).Backward, nil
 }
 
 // substringMatcher returns a case-insensitive substring test. All calls share one buffer.

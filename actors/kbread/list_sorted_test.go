@@ -17,8 +17,8 @@ func expectOrder(t *testing.T, field string, docs []*kb.Document) {
 		t.Fatal(err)
 	}
 	for i := range docs[1:] {
-		after, _ := parseSortToken(o.keyOf(docs[i]).token())
-		if o.compare(o.keyOf(docs[i+1]), after) <= 0 {
+		after, _ := parseSortToken(sortToken(o.keyOf(docs[i])))
+		if o.Compare(o.keyOf(docs[i+1]), after) <= 0 {
 			t.Errorf("by %s, %q does not follow %q", field, docs[i+1].Name, docs[i].Name)
 		}
 	}

@@ -38,6 +38,13 @@ type successor struct {
 	idx *search.Index
 }
 
+// Document returns a committed document that searches may return, or nil.
+func (ix *Index) Document(id string) *kb.Document {
+	v, _ := ix.Docs.Load(id)
+	d, _ := v.(*kb.Document)
+	return d
+}
+
 // IsRetired reports whether the index was dropped or superseded.
 func (ix *Index) IsRetired() bool { return ix.Dropped.Load() || ix.successor.Load() != nil }
 

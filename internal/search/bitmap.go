@@ -62,10 +62,14 @@ func (b bitmap) next(i uint32) (uint32, bool) {
 func (b bitmap) without(n int) bitmap {
 	out := newBitmap(n)
 	out.setRange(0, uint32(n))
-	for i := range b {
-		out[i] &^= b[i]
-	}
+	out.remove(b)
 	return out
+}
+
+func (b bitmap) remove(members bitmap) {
+	for i, word := range members {
+		b[i] &^= word
+	}
 }
 
 // chunkSet is an open-addressing hash set of chunks with a fixed capacity. A search needs several

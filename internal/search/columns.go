@@ -1,24 +1,26 @@
 package search
 
 import (
+	"context"
+	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/column"
 	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/suggest"
 )
 
 // browseIndex holds what is derived from the documents of a segment. Each part is built on first use.
 type browseIndex struct {
-	columns      derived[columns]
+	columns      column.Table
 	dictionaries [suggestionKinds]derived[*suggest.Dictionary]
 	profiles     profileIndex
 }
 
 func (b *browseIndex) bytes() int64 {
-	n := b.columns.bytes.Load() + b.profiles.bytes.Load()
+	n := b.columns.Bytes() + b.profiles.bytes.Load()
 	for i := range b.dictionaries {
 		n += b.dictionaries[i].bytes.Load()
 	}
@@ -59,184 +61,73 @@ func (s *segView) selectDocuments(f *filter.Filter) bitmap {
 	if f == nil {
 		return live
 	}
-	return s.seg.selectAmong(live, f.Root())
+	return s.seg.columns().Select(live, f.Root())
 }
 
-// selectAmong returns the candidates that match a condition, as a new set. It evaluates conditions
-// on columns once per distinct value, and the others once per candidate.
-func (s *Segment) selectAmong(candidates bitmap, condition filter.Node) bitmap {
-	out := newBitmap(len(s.docs))
-	switch n := condition.(type) {
-	case filter.AllOf:
-		out = candidates
-		for _, part := range n {
-			out = s.selectAmong(out, part)
-		}
-		return out
-	case filter.AnyOf:
-		for _, part := range n {
-			for i, word := range s.selectAmong(candidates, part) {
-				out[i] |= word
-			}
-		}
-		return out
-	case filter.Not:
-		for i, word := range s.selectAmong(candidates, n.Node) {
-			out[i] = candidates[i] &^ word
-		}
-		return out
-	case filter.ValueCondition:
-		if field, ok := n.Column(); ok {
-			s.columns()[field].selectInto(out, candidates, func(v columnValue) bool { return n.MatchValue(v.text, v.typ, v.inList) })
-			return out
-		}
-	}
-	var d filter.Document
-	for doc, ok := candidates.next(0); ok; doc, ok = candidates.next(doc + 1) {
-		if s.readFields(doc, &d); condition.Match(&d, 0) {
-			out.set(doc)
+func (s *Segment) columns() column.Reader {
+	return column.Reader{Table: &s.browse.columns, Documents: len(s.docs), Read: s.readFields}
+}
+
+// DocumentSet is some documents of a view.
+type DocumentSet struct {
+	view *View
+	docs []bitmap // by segment
+}
+
+// SelectDocuments returns the live documents that match a filter, except some ids. The filter may be nil, and must not
+// refer to pages. The set is incomplete if ctx ends.
+func (v *View) SelectDocuments(ctx context.Context, f *filter.Filter, except []string) DocumentSet {
+	out := DocumentSet{v, make([]bitmap, len(v.segs))}
+	for i := 0; i < len(v.segs) && ctx.Err() == nil; i++ {
+		out.docs[i] = v.segs[i].selectDocuments(f)
+		if len(except) > 0 {
+			out.docs[i].remove(v.segs[i].seg.selectByID(out.docs[i], except))
 		}
 	}
 	return out
 }
 
-// columns holds the dictionary-encoded values of each field that a segment's documents have.
-type columns map[filter.Field]*column
-
-// column has one cell for each value of each document, so a rare key takes little memory.
-type column struct {
-	values []columnValue // distinct
-	cells  []cell        // by document
-}
-
-type columnValue struct {
-	text   string
-	typ    kb.ValueType
-	inList bool
-	repeat bool // an earlier item of the list has the same text, perhaps with another type
-}
-
-type cell struct{ doc, value uint32 }
-
-// columns returns the columns of the segment's current metadata.
-func (s *Segment) columns() columns { return s.browse.columns.get(s.buildColumns) }
-
-func (s *Segment) buildColumns() (columns, int64) {
-	types, languages, days, byKey := new(columnBuilder), new(columnBuilder), new(columnBuilder), make(map[string]*columnBuilder)
-	for i := range s.docs {
-		doc := uint32(i)
-		if t := s.docs[i].mediaType; t != "" {
-			types.add(doc, columnValue{text: t, typ: kb.ValueText})
-		}
-		if l := s.docs[i].language; l != "" {
-			languages.add(doc, columnValue{text: l, typ: kb.ValueText})
-		}
-		desc := s.descs[i].Load()
-		if desc.date != 0 {
-			days.add(doc, columnValue{text: time.Unix(0, desc.date).UTC().Format(time.DateOnly), typ: kb.ValueTime})
-		}
-		for _, e := range desc.metadata {
-			b := byKey[e.Key]
-			if b == nil {
-				b = new(columnBuilder)
-				byKey[e.Key] = b
-			}
-			values, isList := kb.FieldValues(e.Key, e.Value, e.Type)
-			for text, typ := range values {
-				b.add(doc, columnValue{text: text, typ: typ, inList: isList})
-			}
-		}
-	}
-	out := columns{{Kind: filter.KindType}: types.finish(), {Kind: filter.KindLanguage}: languages.finish(), {Kind: filter.KindDate}: days.finish()}
-	for key, b := range byKey {
-		out[filter.Field{Kind: filter.KindMetadata, Key: key}] = b.finish()
-	}
-	var size int
-	for _, c := range out {
-		size += 96 + 24*len(c.values) + 8*len(c.cells)
-	}
-	return out, int64(size)
-}
-
-type columnBuilder struct {
-	column
-	ordinals map[columnValue]uint32
-}
-
-// add gives a document a value. Filters see a repeated one, but it is not counted.
-func (b *columnBuilder) add(doc uint32, v columnValue) {
-	for i := len(b.cells) - 1; i >= 0 && b.cells[i].doc == doc; i-- {
-		if b.values[b.cells[i].value].text == v.text {
-			v.repeat = true
-		}
-	}
-	ordinal, known := b.ordinals[v]
-	if !known {
-		if b.ordinals == nil {
-			b.ordinals = make(map[columnValue]uint32)
-		}
-		ordinal = uint32(len(b.values))
-		b.ordinals[v], b.values = ordinal, append(b.values, v)
-	}
-	b.cells = append(b.cells, cell{doc, ordinal})
-}
-
-func (b *columnBuilder) finish() *column {
-	return &column{values: shrinkToFit(b.values), cells: shrinkToFit(b.cells)}
-}
-
-// selectInto adds to out the candidates that have a matching value. c may be nil.
-func (c *column) selectInto(out, candidates bitmap, match func(columnValue) bool) {
-	if c == nil {
-		return
-	}
-	matches := make([]uint64, len(c.values)) // 0 or 1: the loop below has no branch to mispredict
-	for i, v := range c.values {
-		if match(v) {
-			matches[i] = 1
-		}
-	}
-	for _, x := range c.cells {
-		out[x.doc>>6] |= matches[x.value] << (x.doc & 63) & candidates[x.doc>>6]
-	}
-}
-
-// countValues returns how many selected documents have each value.
-func (c *column) countValues(selected bitmap) []int32 {
-	counts := make([]int32, len(c.values))
-	for _, x := range c.cells {
-		counts[x.value] += int32(selected[x.doc>>6] >> (x.doc & 63) & 1)
-	}
-	return counts
-}
-
-// countDocuments returns how many selected documents have any value.
-func (c *column) countDocuments(selected bitmap) (n int) {
-	for i, x := range c.cells {
-		if i == 0 || c.cells[i-1].doc != x.doc {
-			n += int(selected[x.doc>>6] >> (x.doc & 63) & 1)
-		}
+// Len counts the documents.
+func (d DocumentSet) Len() (n int) {
+	for _, docs := range d.docs {
+		n += docs.count()
 	}
 	return n
 }
 
-// matchingChunks evaluates a filter over the live documents of a segment. It evaluates each
-// chunk only if a condition refers to pages.
+// Runs returns the sort keys of the documents.
+func (d DocumentSet) Runs(by column.Sort) (runs []column.Run) {
+	for i, docs := range d.docs {
+		s := &d.view.segs[i]
+		runs = append(runs, s.seg.columns().Runs(docs, s.selectDocuments(nil), by)...)
+	}
+	return runs
+}
+
+// matchingChunks returns the live chunks of a segment that match a filter, as a new set.
 func (s *segView) matchingChunks(f *filter.Filter) bitmap {
-	out, starts := newBitmap(s.seg.Chunks()), s.seg.docStart
+	out := bitmap(slices.Clone(s.seg.browse.columns.Selection(f, func() []uint64 { return s.seg.evaluate(f) })))
+	out.remove(s.deadChunks)
+	return out
+}
+
+// evaluate returns the chunks that match a filter. It tests each chunk only if a condition refers to pages.
+func (s *Segment) evaluate(f *filter.Filter) bitmap {
+	out, starts := newBitmap(s.Chunks()), s.docStart
 	if !f.RefersToPages() {
-		docs := s.selectDocuments(f)
-		for doc, ok := docs.next(0); ok; doc, ok = docs.next(doc + 1) {
-			out.setRange(starts[doc], starts[doc+1])
+		for i, word := range (&segView{seg: s}).selectDocuments(f) {
+			for ; word != 0; word &= word - 1 {
+				doc := 64*i + bits.TrailingZeros64(word)
+				out.setRange(starts[doc], starts[doc+1])
+			}
 		}
 		return out
 	}
 	var d filter.Document
-	live := s.selectDocuments(nil)
-	for doc, ok := live.next(0); ok; doc, ok = live.next(doc + 1) {
-		s.seg.readFields(doc, &d)
+	for doc := range uint32(len(s.docs)) {
+		s.readFields(doc, &d)
 		for c := starts[doc]; c < starts[doc+1]; c++ {
-			if f.Root().Match(&d, s.seg.page(c)) {
+			if f.Root().Match(&d, s.page(c)) {
 				out.set(c)
 			}
 		}

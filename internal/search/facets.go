@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/column"
 	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/topk"
 )
@@ -68,9 +70,8 @@ type FacetValue struct {
 
 // selection is the part of one segment that a facet query counts.
 type selection struct {
-	seg     *Segment
-	columns columns
-	docs    bitmap
+	seg  *Segment
+	docs bitmap
 }
 
 // Facets counts the live documents of the view by the values of fields.
@@ -91,7 +92,7 @@ func (v *View) Facets(q FacetQuery) (out FacetResult) {
 		}
 		if n := docs.count(); n > 0 {
 			out.Documents += n
-			selections = append(selections, selection{s.seg, s.seg.columns(), docs})
+			selections = append(selections, selection{s.seg, docs})
 		}
 	}
 	if q.MaxDocuments > 0 {
@@ -166,9 +167,9 @@ func newestDocuments(selections []selection, limit int) []ListedDocument {
 func frequentFields(selections []selection) (fields []filter.Field, more bool) {
 	documents := make(map[string]int)
 	for _, s := range selections {
-		for f, c := range s.columns {
-			if n := c.countDocuments(s.docs); n > 0 && f.Kind == filter.KindMetadata {
-				documents[f.Key] += n
+		for _, key := range s.seg.columns().Keys(s.docs) {
+			if n := s.seg.columns().CountDocuments(s.docs, filter.Field{Kind: filter.KindMetadata, Key: key}); n > 0 {
+				documents[key] += n
 			}
 		}
 	}
@@ -184,24 +185,19 @@ func countFacet(selections []selection, f filter.Field, q *FacetQuery) Facet {
 	out, counts, prefix := Facet{Field: f}, make(map[string]int), analysis.FoldCase(q.ValuePrefix)
 	types := make(map[kb.ValueType]bool)
 	for _, s := range selections {
-		c := s.columns[f]
-		if c == nil {
-			continue
-		}
-		out.Documents += c.countDocuments(s.docs)
-		for i, n := range c.countValues(s.docs) {
-			v := c.values[i]
-			if n == 0 || v.repeat {
-				continue
+		out.Documents += s.seg.columns().CountDocuments(s.docs, f)
+		s.seg.columns().CountValues(s.docs, f, func(v column.Value, n int) {
+			if f.Kind == filter.KindDate {
+				nanos, _ := strconv.ParseInt(v.Text, 10, 64)
+				v.Text, v.Type = time.Unix(0, nanos).UTC().Format(time.DateOnly), kb.ValueTime
+			} else if v.InList {
+				v.Type = kb.ValueList
 			}
-			if v.inList {
-				v.typ = kb.ValueList
+			types[v.Type] = true
+			if prefix == "" || strings.HasPrefix(analysis.FoldCase(v.Text), prefix) {
+				counts[v.Text] += n
 			}
-			types[v.typ] = true
-			if prefix == "" || strings.HasPrefix(analysis.FoldCase(v.text), prefix) {
-				counts[v.text] += int(n)
-			}
-		}
+		})
 	}
 	out.Values, out.Distinct, out.Types = mostFrequent(counts, q.MaxValues), len(counts), slices.Sorted(maps.Keys(types))
 	return out

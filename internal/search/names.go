@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/filter"
 )
 
 // nameIndex finds the documents of a segment by the words of their names. It is separate from the
@@ -94,12 +95,15 @@ func (s *Segment) setDescription(doc uint32, d *storedDescription) {
 		// Update the name index first, so that a merge that sees the new name also has its words.
 		s.names.rename(doc, was.name, d.name, s.docs[doc].language)
 	}
+	var before, after filter.Document
+	s.readFields(doc, &before)
 	s.descs[doc].Store(d)
+	s.readFields(doc, &after)
+	s.browse.columns.Invalidate(doc, &before, &after)
 	if was.name != d.name {
 		s.browse.dictionaries[SuggestName].invalidate()
 	}
 	if was.date != d.date || !slices.Equal(was.metadata, d.metadata) {
-		s.browse.columns.invalidate()
 		s.labelBlocks(s.isRecord(doc))[doc/labelBlock].invalidate()
 	}
 }

@@ -61,6 +61,13 @@ func (p *plane) dot(q []int16, from int, out []int32) {
 	})
 }
 
+// prefetch begins to load a row, if it is in memory. p may be nil.
+func (p *plane) prefetch(row int) {
+	if rows := p.resident(); rows != nil {
+		simd.Prefetch(rows[row*p.stride:][:p.stride])
+	}
+}
+
 // err returns the error that made rows unreadable. p may be nil.
 func (p *plane) err() error {
 	if p != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sort"
 	"sync"
 	"sync/atomic"
 
@@ -198,45 +197,61 @@ func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error
 // scanRows scans the rows of one task.
 func (s *scan) scanRows(t task, top *topK) {
 	src := &s.sources[t.source]
-	set := src.set
 	var out [scanBlock]int32
-	for from := t.from; from < t.to; {
-		to := min(from+scanBlock, t.to)
-		if src.allowed != nil {
-			if from, to = nextRun(set.chunks, src.allowed, from, to, t.to); from == to {
-				continue
-			}
+	if src.allowed == nil {
+		for from := t.from; from < t.to; from += scanBlock {
+			s.scanRun(t.source, from, out[:min(scanBlock, t.to-from)], top)
 		}
-		set.high.dot(src.query.values, from, out[:to-from])
-		for i := 0; i < to-from; i++ {
-			score := float32(out[i]) * set.scales[from+i] * src.query.scale
-			if score < top.floor {
-				continue
-			}
-			at, chunk := from+i, set.chunks[from+i]
-			for i+1 < to-from && set.chunks[from+i+1] == chunk { // its other windows
-				i++
-				score = max(score, float32(out[i])*set.scales[from+i]*src.query.scale)
-			}
-			top.offer(scoredChunk{score: score, chunk: src.base + chunk, source: int32(t.source), at: int32(at)})
+		return
+	}
+	// The CPU cannot predict which rows a filter allows, so each run is prefetched while earlier ones are scored.
+	var ahead [8]struct{ from, to int }
+	for i, at, pending := 0, t.from, 0; at < t.to || pending > 0; i++ {
+		run := &ahead[i%len(ahead)]
+		if run.from < run.to {
+			s.scanRun(t.source, run.from, out[:run.to-run.from], top)
+			pending--
 		}
-		from = to
+		run.from, run.to = src.nextRun(at, t.to)
+		if at = run.to; run.from < run.to {
+			src.set.high.prefetch(run.from)
+			pending++
+		}
 	}
 }
 
-// nextRun returns the next range of rows of allowed chunks, ending no later than limit. An empty
-// range means that the scan continues at its position, which is end if no rows are left.
-func nextRun(chunks []uint32, allowed bitmap, from, limit, end int) (int, int) {
-	if !allowed.has(chunks[from]) {
-		chunk, ok := allowed.next(chunks[from])
+// scanRun scans len(out) consecutive rows.
+func (s *scan) scanRun(source, from int, out []int32, top *topK) {
+	src := &s.sources[source]
+	set := src.set
+	set.high.dot(src.query.values, from, out)
+	for i := 0; i < len(out); i++ {
+		score := float32(out[i]) * set.scales[from+i] * src.query.scale
+		if score < top.floor {
+			continue
+		}
+		at, chunk := from+i, set.chunks[from+i]
+		for i+1 < len(out) && set.chunks[from+i+1] == chunk { // its other windows
+			i++
+			score = max(score, float32(out[i])*set.scales[from+i]*src.query.scale)
+		}
+		top.offer(scoredChunk{score: score, chunk: src.base + chunk, source: int32(source), at: int32(at)})
+	}
+}
+
+// nextRun returns the first consecutive rows of allowed chunks in [from, end), at most scanBlock. Both results are end if there are none.
+func (src *source) nextRun(from, end int) (int, int) {
+	chunks := src.set.chunks
+	for from < end && !src.allowed.has(chunks[from]) {
+		chunk, ok := src.allowed.next(chunks[from])
 		if !ok {
 			return end, end
 		}
-		from += sort.Search(end-from, func(i int) bool { return chunks[from+i] >= chunk })
-		return from, from
+		from, _ = src.set.row(chunk)
 	}
-	to := from + 1
-	for to < limit && allowed.has(chunks[to]) {
+	from = min(from, end)
+	to := from
+	for to < min(end, from+scanBlock) && src.allowed.has(chunks[to]) {
 		to++
 	}
 	return from, to

@@ -8,7 +8,6 @@ import (
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search/codes"
-	"granary.dev/granary/internal/search/simd"
 )
 
 // vectorSet holds the vectors of one space in two planes of int8. The high plane
@@ -235,11 +234,8 @@ func (v *vectorSet) bestAt(q *queryVector, at int) (cosine float32, window int) 
 
 // prefetch begins to load row i, if it is in memory.
 func (v *vectorSet) prefetch(i int) {
-	for _, p := range [...]*plane{v.high, v.low} {
-		if rows := p.resident(); rows != nil {
-			simd.Prefetch(rows[i*p.stride:][:p.stride])
-		}
-	}
+	v.high.prefetch(i)
+	v.low.prefetch(i)
 }
 
 const (

@@ -26,6 +26,9 @@ func (ac *Access) As(r *Reader, f func()) {
 // whether they do, so that behavior which follows from it reveals no hidden document.
 func (ac *Access) IsRestricted() bool { return ac.viewer != nil && ac.InUse() }
 
+// HidesNone reports whether the current reader is sure to see all documents.
+func (ac *Access) HidesNone() bool { return ac.viewer == nil || !ac.InUse() && !ac.HoldsMetadata() }
+
 // Hides reports whether the current reader may not see a document. It is false for nil.
 func (ac *Access) Hides(d *Document) bool { return ac.hidesRule(d.Access()) }
 

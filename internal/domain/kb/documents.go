@@ -24,6 +24,8 @@ type Documents struct {
 	tombstones []tombstone       // recently deleted documents, for pagination; not in snapshots
 	retention  Retention
 	expiring   expiries // documents by expiry time
+
+	unindexed map[int64]struct{} // see [Documents.Unindexed]
 }
 
 // View is the documents of a knowledge base at one revision. It is immutable, so any goroutine may read it.
@@ -116,6 +118,7 @@ func (ds *Documents) count(d *Document, by int32) {
 	ds.chunks += int64(by) * d.liveChunks()
 	ds.countMember(d, by)
 	ds.countBatch(d, by)
+	ds.countUnindexed(d, by)
 }
 
 // addTombstone keeps the list position of a document that was erased.

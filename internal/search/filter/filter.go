@@ -3,6 +3,7 @@ package filter
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -83,15 +84,6 @@ type Node interface {
 	Match(d *Document, page uint32) bool
 }
 
-// ValueCondition is a node that may depend on nothing but the values of one field. An index can then
-// evaluate it once for each distinct value.
-type ValueCondition interface {
-	// Column returns that field, and false if the node must be evaluated for each document.
-	Column() (Field, bool)
-	// MatchValue compares a value that is not a list, or one item of a list.
-	MatchValue(value string, typ kb.ValueType, inList bool) bool
-}
-
 // AllOf is a conjunction.
 type AllOf []Node
 
@@ -161,25 +153,11 @@ type textComparison struct {
 	like  pattern // for opHas
 }
 
-func (t *textComparison) get(d *Document) string {
-	switch t.field {
-	case KindName:
-		return d.Name
-	case KindTitle:
-		return d.Title
-	case KindType:
-		return d.MediaType
-	case KindLanguage:
-		return d.Language
-	}
-	return d.ID
-}
-
-func (t *textComparison) Match(d *Document, _ uint32) bool { return t.matchText(t.get(d)) }
+func (t *textComparison) Match(d *Document, _ uint32) bool { return t.matchText(d.text(t.field)) }
 
 // Column excludes a comparison that an empty text satisfies, because a column has no empty values.
 func (t *textComparison) Column() (Field, bool) {
-	return Field{Kind: t.field}, (t.field == KindType || t.field == KindLanguage) && !t.matchText("")
+	return Field{Kind: t.field}, !t.matchText("")
 }
 
 func (t *textComparison) MatchValue(value string, _ kb.ValueType, _ bool) bool {
@@ -193,10 +171,11 @@ func (t *textComparison) matchText(text string) bool {
 	return t.op.holds(strings.Compare(text, t.value))
 }
 
-// hasKey tests whether a metadata key is present.
-type hasKey string
+// HasKey tests whether a metadata key is present.
+type HasKey string
 
-func (k hasKey) Match(d *Document, _ uint32) bool {
+// Match implements [Node].
+func (k HasKey) Match(d *Document, _ uint32) bool {
 	return d.lookup(string(k)) != nil
 }
 
@@ -207,14 +186,13 @@ type numberComparison struct {
 	from, to int64
 }
 
-func (n *numberComparison) holds(value int64) bool {
-	switch {
-	case value < n.from:
-		return n.op.holds(-1)
-	case value > n.to:
-		return n.op.holds(1)
-	}
-	return n.op.holds(0)
+func (n *numberComparison) holds(value int64) bool { return n.op.holds(locate(value, n.from, n.to)) }
+
+func (n *numberComparison) Column() (Field, bool) { return Field{Kind: n.field}, n.field != KindPage }
+
+func (n *numberComparison) MatchValue(value string, _ kb.ValueType, _ bool) bool {
+	x, err := strconv.ParseInt(value, 10, 64)
+	return err == nil && n.holds(x)
 }
 
 func (n *numberComparison) Match(d *Document, page uint32) bool {

@@ -85,7 +85,7 @@ func (m *metadataComparison) MatchValue(value string, typ kb.ValueType, inList b
 		x, ok := kb.NumberOf(value)
 		return ok && m.isNumber && m.op.holds(x.Compare(m.number))
 	case kb.ValueTime:
-		return m.from != "" && m.matchTime(sortableTime(value))
+		return m.from != "" && m.op.holds(locate(sortableTime(value), m.from, m.to))
 	case kb.ValueBoolean:
 		return (m.value == "true" || m.value == "false") && m.op.holds(strings.Compare(value, m.value))
 	}
@@ -100,16 +100,6 @@ func (m *metadataComparison) matchText(value string) bool {
 		}
 	}
 	return m.op.holds(strings.Compare(value, m.value))
-}
-
-func (m *metadataComparison) matchTime(value string) bool {
-	switch {
-	case value < m.from:
-		return m.op.holds(-1)
-	case value > m.to:
-		return m.op.holds(1)
-	}
-	return m.op.holds(0)
 }
 
 // sortableTime makes a UTC timestamp sort chronologically as text: 12:00:00 sorts before

@@ -230,7 +230,7 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 			return nil, &Error{ReasonBadOperator, op.at, `metadata supports only ":"; use metadata.KEY`}
 		}
 		p.keys = append(p.keys, value)
-		return hasKey(value), nil
+		return HasKey(value), nil
 	}
 	o, negated := operatorOf(op.text)
 	var n Node

@@ -1,0 +1,205 @@
+// Package column indexes the fields of a segment's documents for filters, facets and sorted lists.
+//
+// Nothing is stored. A column is built on first use, for one field and one block of documents, and again after
+// that field changes in one of them. Sets of documents are bitmaps in words of 64 bits.
+package column
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"granary.dev/granary/internal/search/filter"
+)
+
+// blockSize lets a block number its documents in 16 bits.
+const blockSize = 1 << 16
+
+// Table holds the columns of one segment. The zero value is ready, and it is safe for concurrent use.
+type Table struct {
+	mu      sync.Mutex // never held while a part is built
+	parts   map[partKey]*part
+	clock   int64 // counts the uses of parts
+	bytes   atomic.Int64
+	changes atomic.Int64
+}
+
+// Reader is a table with the documents that it indexes.
+type Reader struct {
+	*Table
+	Documents int
+	// Read fills in the current fields of a document. Columns keep its strings.
+	Read func(doc uint32, to *filter.Document)
+}
+
+type partKind uint8
+
+const (
+	partValues partKind = iota
+	partKeys
+	partOrder
+	partSelection
+)
+
+// maxParts bounds the sort orders of a block, and the cached selections of a table.
+const maxParts = 8
+
+type partKey struct {
+	kind       partKind
+	block      int
+	field      filter.Field
+	descending bool
+	filter     string // of a selection
+	changes    int64  // before a selection
+}
+
+type part struct {
+	once          sync.Once
+	value         any
+	bytes, usedAt int64 // guarded by Table.mu
+}
+
+// Bytes returns the approximate memory that the table holds.
+func (t *Table) Bytes() int64 { return t.bytes.Load() }
+
+// load returns a part that reflects all changes before the call. build also returns its size.
+func load[T any](t *Table, key partKey, build func() (T, int)) T {
+	p := t.use(key)
+	p.once.Do(func() {
+		value, size := build()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if p.value = value; t.parts[key] == p {
+			p.bytes = int64(size)
+			t.bytes.Add(p.bytes)
+		}
+	})
+	return p.value.(T)
+}
+
+// use returns a part, which it adds if needed. Adding it before the documents are read lets a change remove it.
+func (t *Table) use(key partKey) *part {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.parts[key]
+	if p == nil {
+		if t.parts == nil {
+			t.parts = make(map[partKey]*part)
+		}
+		if key.kind == partOrder || key.kind == partSelection {
+			t.evictFor(key)
+		}
+		p = new(part)
+		t.parts[key] = p
+	}
+	t.clock++
+	p.usedAt = t.clock
+	return p
+}
+
+// evictFor removes the least recently used of the parts that compete with a new one, if they are at their limit.
+func (t *Table) evictFor(key partKey) {
+	oldest, n := key, 0
+	for k, p := range t.parts {
+		if k.kind == key.kind && k.block == key.block {
+			if n++; n == 1 || p.usedAt < t.parts[oldest].usedAt {
+				oldest = k
+			}
+		}
+	}
+	if n >= maxParts {
+		t.removeLocked(oldest)
+	}
+}
+
+func (t *Table) remove(keys ...partKey) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range keys {
+		t.removeLocked(key)
+	}
+}
+
+func (t *Table) removeLocked(key partKey) {
+	if p := t.parts[key]; p != nil {
+		t.bytes.Add(-p.bytes)
+		delete(t.parts, key)
+	}
+}
+
+// Invalidate records a change of a document that [Reader.Read] already returns. It waits for no build.
+func (t *Table) Invalidate(doc uint32, was, now *filter.Document) {
+	var stale []partKey
+	block := int(doc / blockSize)
+	for _, f := range was.ChangedFields(now) {
+		stale = append(stale, partKey{kind: partValues, block: block, field: f},
+			partKey{kind: partOrder, block: block, field: f}, partKey{kind: partOrder, block: block, field: f, descending: true})
+	}
+	if !slices.EqualFunc(was.Metadata, now.Metadata, func(a, b filter.Entry) bool { return a.Key == b.Key }) {
+		stale = append(stale, partKey{kind: partKeys, block: block})
+	}
+	if len(stale) > 0 {
+		t.remove(stale...)
+		t.changes.Add(1) // last, so that a selection under the new count reads no stale column
+	}
+}
+
+// Selection returns the result of evaluate for a filter, which is cached until a document changes. It must not be modified.
+func (t *Table) Selection(f *filter.Filter, evaluate func() []uint64) []uint64 {
+	return load(t, partKey{kind: partSelection, changes: t.changes.Load(), filter: f.String()}, func() ([]uint64, int) {
+		set := evaluate()
+		return set, 8*len(set) + len(f.String())
+	})
+}
+
+// blocks yields each block in which a set has documents, with its words of the set.
+func blocks(set []uint64) iter.Seq2[int, []uint64] {
+	return func(yield func(int, []uint64) bool) {
+		for at := 0; at < len(set); at += blockSize / 64 {
+			words := set[at:min(len(set), at+blockSize/64)]
+			if slices.ContainsFunc(words, func(w uint64) bool { return w != 0 }) && !yield(at*64/blockSize, words) {
+				return
+			}
+		}
+	}
+}
+
+func bit(words []uint64, doc uint16) uint64 { return words[doc>>6] >> (doc & 63) & 1 }
+
+// documentsOf yields the documents of a block.
+func (r Reader) documentsOf(block int) iter.Seq[uint16] {
+	return func(yield func(uint16) bool) {
+		for doc := range min(blockSize, r.Documents-block*blockSize) {
+			if !yield(uint16(doc)) {
+				return
+			}
+		}
+	}
+}
+
+// keysOf returns the documents of a block by metadata key, so that a rare or unknown key costs little.
+func (r Reader) keysOf(block int) map[string][]uint16 {
+	return load(r.Table, partKey{kind: partKeys, block: block}, func() (map[string][]uint16, int) {
+		keys, cells := make(map[string][]uint16), 0
+		var d filter.Document
+		for doc := range r.documentsOf(block) {
+			r.Read(uint32(block*blockSize)+uint32(doc), &d)
+			for _, e := range d.Metadata {
+				keys[e.Key] = append(keys[e.Key], doc)
+			}
+			cells += len(d.Metadata)
+		}
+		return keys, 64*len(keys) + 2*cells
+	})
+}
+
+// Keys returns the metadata keys that the selected documents may have.
+func (r Reader) Keys(selected []uint64) (keys []string) {
+	for block := range blocks(selected) {
+		keys = slices.AppendSeq(keys, maps.Keys(r.keysOf(block)))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
