@@ -135,9 +135,7 @@ redis: {addresses: ["%s"], password_file: %q}
 		{"embedding service", e.stop, func() { e.start(t) }},
 		{"Qdrant", vectors.Stop, vectors.Start},
 		{"Redis", func() {
-			if err := redis.Kill(); err != nil {
-				t.Error(err)
-			}
+			redis.Kill()
 		}, func() {
 			if err := redis.Restart(context.Background()); err != nil {
 				t.Error(err)

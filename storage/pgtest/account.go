@@ -9,6 +9,8 @@ import (
 	"os/user"
 	"strconv"
 	"syscall"
+
+	"granary.dev/granary/internal/childproc"
 )
 
 // account is whom the server runs as when the tests run as root.
@@ -40,11 +42,10 @@ func serverAccount() (*account, error) {
 // attr makes a process of the account, in a group of its own: Ctrl-C at the
 // tests must not reach the server before they have closed it.
 func (a *account) attr() *syscall.SysProcAttr {
-	attr := &syscall.SysProcAttr{Setpgid: true}
+	attr := childproc.Attributes(syscall.SIGQUIT)
 	if a != nil {
 		attr.Credential = &syscall.Credential{Uid: uint32(a.uid), Gid: uint32(a.gid), Groups: []uint32{}}
 	}
-	dieWithParent(attr)
 	return attr
 }
 

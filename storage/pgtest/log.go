@@ -14,8 +14,7 @@ var readyLine = []byte("database system is ready to accept") // connections, or 
 
 // serverLog reads what the server says: when it is ready, and why it failed.
 type serverLog struct {
-	ready chan struct{}   // closed at the ready line
-	ended <-chan struct{} // closed when the process was waited for
+	ready chan struct{} // closed at the ready line
 
 	mu    sync.Mutex
 	kept  []byte

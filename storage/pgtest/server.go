@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"granary.dev/granary/internal/childproc"
 	"granary.dev/granary/internal/porttest"
 )
 
@@ -43,7 +44,7 @@ type Server struct {
 	reserved *porttest.Reservation // keeps the port during a restart
 	opts     Options
 	as       *account
-	cmd      *exec.Cmd
+	process  *childproc.Process
 	log      *serverLog
 }
 
@@ -124,25 +125,19 @@ func (s *Server) run(ctx context.Context) error {
 	defer cancel()
 	s.log = newServerLog()
 	// The server outlives the context of its start.
-	s.cmd = exec.CommandContext(context.WithoutCancel(ctx), filepath.Join(s.bin, "postgres"), s.arguments()...)
-	s.cmd.Dir, s.cmd.Env = s.root, environment()
-	s.cmd.SysProcAttr = s.as.attr()
-	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
-	s.cmd.WaitDelay = 10 * time.Second
-	if err := s.cmd.Start(); err != nil {
-		s.cmd = nil
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), filepath.Join(s.bin, "postgres"), s.arguments()...)
+	cmd.Dir, cmd.Env = s.root, environment()
+	cmd.SysProcAttr = s.as.attr()
+	cmd.Stdout, cmd.Stderr = s.log, s.log
+	cmd.WaitDelay = 10 * time.Second
+	var err error
+	if s.process, err = childproc.Start(cmd, ""); err != nil {
 		return fmt.Errorf("pgtest: start server: %w", err)
 	}
-	ended := make(chan struct{})
-	go func(cmd *exec.Cmd) {
-		_ = cmd.Wait() // how it ended is in its log
-		close(ended)
-	}(s.cmd)
-	s.log.ended = ended
 	select {
 	case <-s.log.ready:
 		return nil
-	case <-ended:
+	case <-s.process.Exited():
 		return fmt.Errorf("pgtest: the server ended at its start: %s", s.log.tail())
 	case <-ctx.Done():
 		return fmt.Errorf("pgtest: the server did not start: %w: %s", ctx.Err(), s.log.tail())
@@ -185,7 +180,7 @@ func (s *Server) URL(database string) string {
 func (s *Server) Program(name string) string { return filepath.Join(s.bin, name) }
 
 // PID returns the id of the running server's main process.
-func (s *Server) PID() int { return s.cmd.Process.Pid }
+func (s *Server) PID() int { return s.process.PID() }
 
 // Password is the secret in its addresses, for tests that look for leaks.
 func (s *Server) Password() string { return s.password }
@@ -218,20 +213,8 @@ func (s *Server) Stop() error {
 
 // end waits for the server's end and kills it if it does not come.
 func (s *Server) end(mode Mode) error {
-	if s.cmd == nil {
-		return nil
+	if s.process != nil && errors.Is(s.process.Stop(context.Background(), syscall.Signal(mode), startTimeout), childproc.ErrKilled) {
+		return fmt.Errorf("pgtest: the server had to be killed: %s", s.log.tail())
 	}
-	process := s.cmd.Process
-	s.cmd = nil
-	_ = process.Signal(syscall.Signal(mode)) // it may have ended by itself
-	patience := time.NewTimer(startTimeout)
-	defer patience.Stop()
-	select {
-	case <-s.log.ended:
-		return nil
-	case <-patience.C:
-	}
-	_ = process.Kill()
-	<-s.log.ended
-	return fmt.Errorf("pgtest: the server had to be killed: %s", s.log.tail())
+	return nil
 }

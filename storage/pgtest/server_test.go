@@ -66,7 +66,7 @@ func TestServerOverTCPRestartsAndLeavesNothing(t *testing.T) {
 	if _, err := pgx.Connect(t.Context(), wrong); err == nil {
 		t.Fatal("the server let a stranger in")
 	}
-	pid, root := s.cmd.Process.Pid, s.root
+	pid, root := s.PID(), s.root
 	for range 2 {
 		if err := s.Stop(); err != nil {
 			t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/proxytest"
 	"granary.dev/granary/storage/redistest"
 )
 
@@ -152,9 +153,7 @@ func TestAServerThatIsAwayFailsAtOnceAndComesBack(t *testing.T) {
 	if err := c.Remember(t.Context(), p, []byte("x"), time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	s.Kill()
 	if v, err := c.Recall(t.Context(), p); err == nil {
 		t.Errorf("a killed server gave %q", v)
 	}
@@ -175,9 +174,10 @@ func TestASentinelsReplicaTakesOver(t *testing.T) {
 	first, second, sentinel := redistest.StartSentinel(t)
 	c := open(t, Config{Addresses: []string{sentinel.Addr()}, Master: redistest.MasterName, Login: login(first), SentinelLogin: login(sentinel)})
 	p := at("questions", "acme", "", "how")
-	if err := errors.Join(c.Remember(t.Context(), p, []byte("x"), time.Hour), first.Kill()); err != nil {
+	if err := c.Remember(t.Context(), p, []byte("x"), time.Hour); err != nil {
 		t.Fatal(err)
 	}
+	first.Kill()
 	for c.Remember(t.Context(), p, []byte("y"), time.Hour) != nil {
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -192,7 +192,7 @@ func TestASentinelsReplicaTakesOver(t *testing.T) {
 func TestASlowServerIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
-	slow := redistest.NewSlow(t, s.Addr())
+	slow := proxytest.NewLink(t, s.Addr())
 	c := open(t, Config{Addresses: []string{slow.Addr()}, Login: login(s), Timeout: 50 * time.Millisecond})
 	for c.Ping(t.Context()) != nil { // until a connection is there
 	}

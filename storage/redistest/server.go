@@ -3,7 +3,6 @@
 package redistest
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -14,13 +13,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"granary.dev/granary/internal/childproc"
 	"granary.dev/granary/internal/porttest"
 )
 
@@ -36,9 +34,7 @@ type Server struct {
 	port     int
 	tls      int // port; 0: none
 	args     []string
-	cmd      *exec.Cmd
-	ended    chan struct{}
-	log      tail
+	process  *childproc.Process
 }
 
 // Options are what a server may be told. All may be left out.
@@ -121,32 +117,14 @@ func skipWithout(t testing.TB, err error) {
 }
 
 // run starts the process and waits until it answers.
-func (s *Server) run(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	cmd := &exec.Cmd{Path: s.args[0], Args: append([]string{"redis-server"}, s.args[1:]...), Dir: s.dir,
-		Env: []string{"LC_ALL=C", "TZ=UTC"}, Stdout: &s.log, Stderr: &s.log, SysProcAttr: attributes(), WaitDelay: 10 * time.Second}
-	if err := cmd.Start(); err != nil {
+func (s *Server) run(ctx context.Context) (err error) {
+	cmd := &exec.Cmd{Path: s.args[0], Args: append([]string{"redis-server"}, s.args[1:]...), Dir: s.dir, Env: []string{"LC_ALL=C", "TZ=UTC"}}
+	if s.process, err = childproc.Start(cmd, filepath.Join(s.dir, "log")); err != nil {
 		return fmt.Errorf("redistest: %w", err)
 	}
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // how it ended is in its log
-		close(ended)
-	}()
-	s.cmd, s.ended = cmd, ended
 	db := s.Client()
 	defer func() { _ = db.Close() }()
-	for db.Ping(ctx).Err() != nil {
-		select {
-		case <-ended:
-			return fmt.Errorf("redistest: the server ended at its start: %s", s.log.String())
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("redistest: the server did not start: %w: %s", ctx.Err(), s.log.String()), s.Kill())
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
-	return nil
+	return s.process.Await(ctx, startTimeout, func(ctx context.Context) bool { return db.Ping(ctx).Err() == nil })
 }
 
 // Addr is where the server listens.
@@ -161,18 +139,7 @@ func (s *Server) Client() *redis.Client {
 }
 
 // Kill ends the server as a crash does: its memory is lost.
-func (s *Server) Kill() error {
-	if s.cmd == nil {
-		return nil
-	}
-	err := s.cmd.Process.Kill()
-	<-s.ended
-	s.cmd = nil
-	if errors.Is(err, os.ErrProcessDone) {
-		return nil
-	}
-	return err
-}
+func (s *Server) Kill() { s.process.Kill() }
 
 // Restart starts a killed server at the same address.
 func (s *Server) Restart(ctx context.Context) error { return s.run(ctx) }
@@ -180,7 +147,8 @@ func (s *Server) Restart(ctx context.Context) error { return s.run(ctx) }
 // Stop ends the server and removes its folder. Idempotent.
 func (s *Server) Stop() error {
 	defer s.reserved.Release()
-	return errors.Join(s.Kill(), os.RemoveAll(s.dir))
+	s.Kill()
+	return os.RemoveAll(s.dir)
 }
 
 // Dump is all that the server would write to a disk.
@@ -197,28 +165,4 @@ func (s *Server) Dump(t testing.TB) []byte {
 		t.Fatal(err)
 	}
 	return data
-}
-
-// tail keeps the last that a server said.
-type tail struct {
-	mu   sync.Mutex
-	kept []byte
-}
-
-// Write implements io.Writer.
-func (l *tail) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.kept = append(l.kept, p...)
-	if over := len(l.kept) - 4096; over > 0 {
-		l.kept = bytes.Clone(l.kept[over:])
-	}
-	return len(p), nil
-}
-
-// String implements fmt.Stringer.
-func (l *tail) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.TrimSpace(string(l.kept))
 }

@@ -22,6 +22,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
+	"granary.dev/granary/internal/childproc"
 	"granary.dev/granary/internal/domain/kb"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -36,7 +37,7 @@ const (
 // rcloneServer serves a directory as S3, at the same address after each start.
 type rcloneServer struct {
 	program, dir, address string
-	cmd                   *exec.Cmd
+	process               *childproc.Process
 }
 
 func (s *rcloneServer) url() string { return "http://" + s.address }
@@ -46,27 +47,20 @@ func (s *rcloneServer) start(ctx context.Context) (err error) {
 		s.address, err = freeAddress(ctx)
 	}
 	cmd := exec.CommandContext(ctx, s.program, "serve", "s3", s.dir, "--addr", s.address, "--auth-key", rcloneKey+","+rcloneKey, "--config", "", "--etag-hash", "")
-	cmd.SysProcAttr, cmd.Env = childAttributes(), []string{"HOME=" + s.dir}
-	if err := errors.Join(err, os.MkdirAll(filepath.Join(s.dir, "granary"), 0o700), cmd.Start()); err != nil {
+	cmd.Env = []string{"HOME=" + s.dir}
+	if err := errors.Join(err, os.MkdirAll(filepath.Join(s.dir, "granary"), 0o700)); err != nil {
 		return err
 	}
-	s.cmd = cmd
-	ctx, cancel := context.WithTimeout(ctx, startTime)
-	defer cancel()
-	for ; err == nil; err = pause(ctx, pollEvery) {
-		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.address); err == nil {
-			return conn.Close()
-		}
+	if s.process, err = childproc.Start(cmd, ""); err != nil {
+		return err
 	}
-	return err
+	return s.process.Await(ctx, startTime, func(ctx context.Context) bool {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.address)
+		return err == nil && conn.Close() == nil
+	})
 }
 
-func (s *rcloneServer) kill() {
-	if s.cmd != nil {
-		_, _ = s.cmd.Process.Kill(), s.cmd.Wait() // reports the signal
-		s.cmd = nil
-	}
-}
+func (s *rcloneServer) kill() { s.process.Kill() }
 
 // objects counts the files on its disk, except markers.
 func (s *rcloneServer) objects() (n int, err error) {

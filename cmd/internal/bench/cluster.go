@@ -235,7 +235,7 @@ func (b *clusterBench) readCounters(ctx context.Context) (c clusterCounters, err
 	}
 	c.others = hostTime() - c.nodes - cpuTime()
 	for _, m := range b.fleet.members {
-		memory, err := residentOf(m.cmd.Process.Pid)
+		memory, err := residentOf(m.process.PID())
 		if err != nil {
 			return c, err
 		}

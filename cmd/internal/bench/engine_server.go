@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/childproc"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -43,7 +44,7 @@ func (s *engineServer) start(ctx context.Context) (err error) {
 	}
 	cmd := exec.CommandContext(ctx, s.granary, "serve", "--dev", "--tier", "unlimited", "--log-level", "error",
 		"--data", s.dir, "--listen", s.address, "--metrics", "127.0.0.1:0", "--config", config)
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, childAttributes()
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, childproc.Attributes(syscall.SIGKILL)
 	if s.memory > 0 { // what a server takes for itself in a container of that size
 		cmd.Env = append(os.Environ(), fmt.Sprintf("GOMEMLIMIT=%d", s.memory/4*3/10*9))
 	}
@@ -73,8 +74,8 @@ func (s *engineServer) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	for {
-		if ok, err := isReady(ctx, s.address); ok || err != nil {
-			return err
+		if childproc.RespondsOK("http://" + s.address + "/ready")(ctx) {
+			return nil
 		}
 		if err := pause(ctx, pollEvery); err != nil {
 			return err

@@ -113,9 +113,7 @@ func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]ti
 		}
 	}
 	at := time.Now()
-	if err := victim.kill(); err != nil {
-		return nil, err
-	}
+	victim.kill()
 	took := make([]time.Duration, 0, len(lost))
 	for _, w := range lost {
 		first, err := w.await(ctx, at)

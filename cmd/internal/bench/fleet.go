@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/internal/childproc"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/postgres"
 )
@@ -38,16 +38,14 @@ type fleet struct {
 type member struct {
 	name, api, gossip string
 	args              []string
-	log               *os.File
-	cap               *cpuCap // nil: not capped
-	cmd               *exec.Cmd
-	ended             chan struct{}
+	log               string
+	cap               *cpuCap            // nil: not capped
+	process           *childproc.Process // nil: not running
 }
 
 const (
-	startTime  = 60 * time.Second // for a node to be ready, and for a view to settle
-	pollEvery  = 20 * time.Millisecond
-	certainEnd = 10 * time.Second // for a killed process to be gone
+	startTime = 60 * time.Second // for a node to be ready, and for a view to settle
+	pollEvery = 20 * time.Millisecond
 )
 
 func newFleet(ctx context.Context, binary string) (*fleet, error) { return newFleetIn(ctx, binary, "") }
@@ -93,10 +91,7 @@ func (f *fleet) add(ctx context.Context) (*member, error) {
 	m.args = []string{"serve", "--dev", "--tier", "unlimited", "--data", data, "--node", m.name, "--store", f.pg.URL("postgres"), "--log-level", "warn", "--metrics", "127.0.0.1:0",
 		"--listen", m.api, "--gossip", m.gossip, "--actors", ports[2], "--join", join}
 	m.args = append(m.args, f.flags...)
-	var err error
-	if m.log, err = os.Create(filepath.Join(f.dir, m.name+".log")); err != nil {
-		return nil, err
-	}
+	m.log = filepath.Join(f.dir, m.name+".log")
 	f.members = append(f.members, m)
 	if err := f.start(ctx, m); err != nil {
 		return nil, err
@@ -143,41 +138,11 @@ func freeAddress(ctx context.Context) (string, error) {
 }
 
 // start runs the program as this member, and waits until it is ready.
-func (f *fleet) start(ctx context.Context, m *member) error {
-	cmd := exec.Command(f.binary, m.args...) //nolint:noctx // it outlives the call and is ended by kill
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = m.log, m.log, childAttributes()
-	if err := cmd.Start(); err != nil {
+func (f *fleet) start(ctx context.Context, m *member) (err error) {
+	if m.process, err = childproc.Start(exec.CommandContext(context.WithoutCancel(ctx), f.binary, m.args...), m.log); err != nil {
 		return err
 	}
-	ended := make(chan struct{})
-	m.cmd, m.ended = cmd, ended
-	go func() {
-		_ = cmd.Wait() // it is killed in the end
-		close(ended)
-	}()
-	ctx, cancel := context.WithTimeout(ctx, startTime)
-	defer cancel()
-	return f.await(ctx, m.name+" to be ready", func() (bool, error) {
-		select {
-		case <-ended:
-			return false, fmt.Errorf("%s ended instead of being ready, see %s", m.name, m.log.Name())
-		default:
-		}
-		return isReady(ctx, m.api)
-	})
-}
-
-// isReady asks the readiness probe of the server at an address.
-func isReady(ctx context.Context, address string) (bool, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/ready", nil)
-	if err != nil {
-		return false, err
-	}
-	res, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return false, nil //nolint:nilerr // not yet
-	}
-	return res.StatusCode == http.StatusOK, res.Body.Close()
+	return m.process.Await(ctx, startTime, childproc.RespondsOK("http://"+m.api+"/ready"))
 }
 
 // settle waits until exactly the running members are live and nothing moves.
@@ -186,7 +151,7 @@ func (f *fleet) settle(ctx context.Context) (protocol.View, error) {
 	defer cancel()
 	want := 0
 	for _, m := range f.members {
-		if m.cmd != nil {
+		if m.process != nil {
 			want++
 		}
 	}
@@ -224,12 +189,12 @@ func (f *fleet) await(ctx context.Context, what string, ok func() (bool, error))
 // restart stops all nodes gracefully, and starts them again.
 func (f *fleet) restart(ctx context.Context) error {
 	for _, m := range f.members {
-		if err := m.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		if err := syscall.Kill(m.process.PID(), syscall.SIGTERM); err != nil {
 			return err
 		}
 	}
 	for _, m := range f.members {
-		<-m.ended
+		<-m.process.Exited()
 	}
 	for _, m := range f.members {
 		if err := f.start(ctx, m); err != nil {
@@ -241,20 +206,9 @@ func (f *fleet) restart(ctx context.Context) error {
 }
 
 // kill ends a member's process the hard way.
-func (m *member) kill() error {
-	if m.cmd == nil {
-		return nil
-	}
-	if err := m.cmd.Process.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	select {
-	case <-m.ended:
-	case <-time.After(certainEnd):
-		return fmt.Errorf("%s does not end", m.name)
-	}
-	m.cmd = nil
-	return nil
+func (m *member) kill() {
+	m.process.Kill()
+	m.process = nil
 }
 
 // token is a credential of a tenant.
@@ -267,7 +221,7 @@ func (f *fleet) token(tenant string) (string, error) {
 func (f *fleet) close() error {
 	var errs []error
 	for _, m := range f.members {
-		errs = append(errs, m.kill(), m.log.Close())
+		m.kill()
 		if m.cap != nil {
 			errs = append(errs, m.cap.remove())
 		}

@@ -19,8 +19,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
+	"granary.dev/granary/internal/childproc"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -188,7 +190,7 @@ func (p *lancePeer) start(ctx context.Context, python, dir string, given *givenV
 
 func (p *lancePeer) launch(ctx context.Context, python, dir string) (err error) {
 	p.cmd = exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", dir)
-	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, childAttributes()
+	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, childproc.Attributes(syscall.SIGKILL)
 	p.cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
 	if p.in, err = p.cmd.StdinPipe(); err != nil {
 		return err

@@ -102,7 +102,7 @@ func (f *fleet) grow(ctx context.Context, n int, capped bool) error {
 			if m.cap, err = newCPUCap(fmt.Sprintf("granary-bench-%d-%s", os.Getpid(), m.name)); err != nil {
 				return err
 			}
-			if err := m.cap.hold(m.cmd.Process.Pid); err != nil {
+			if err := m.cap.hold(m.process.PID()); err != nil {
 				return err
 			}
 		}
@@ -214,7 +214,7 @@ func (f *fleet) limit(share float64) error {
 // cpu is the CPU time that the nodes have used.
 func (f *fleet) cpu() (sum time.Duration, err error) {
 	for _, m := range f.members {
-		d, err := cpuOfProcess(m.cmd.Process.Pid)
+		d, err := cpuOfProcess(m.process.PID())
 		if err != nil {
 			return 0, err
 		}

@@ -3,11 +3,8 @@
 package devserver
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -18,6 +15,8 @@ import (
 	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connecthttp"
 
+	"granary.dev/granary/internal/childproc"
+	"granary.dev/granary/internal/porttest"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -30,13 +29,11 @@ const (
 type Server struct {
 	URL     string
 	dir     string
-	logPath string
-	cmd     *exec.Cmd
-	ended   chan error // its exit, once
+	port    *porttest.Reservation
+	process *childproc.Process
 }
 
-// Start runs the binary on a free port of the loopback address and reads
-// from its welcome which one it got.
+// Start runs the binary on a free port of the loopback address, and waits until it is ready.
 func Start(ctx context.Context, binary, dir string, flags ...string) (*Server, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
@@ -46,81 +43,35 @@ func Start(ctx context.Context, binary, dir string, flags ...string) (*Server, e
 		return nil, err
 	}
 	logPath := filepath.Join(dir, "server.log")
-	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	_ = os.Remove(logPath) // of an earlier run, if any
+	port, err := porttest.Reserve(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = log.Close() }()
-	out, in, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
+	s := &Server{URL: "http://" + port.Addr(), dir: dir, port: port}
 	// Without the end of ctx: the server is always stopped in the orderly way.
-	cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "serve", "--dev", "--data", dir, "--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
+	cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "serve", "--dev", "--data", dir, "--listen", port.Addr(), "--metrics", "127.0.0.1:0")
 	cmd.Args = append(cmd.Args, flags...)
-	cmd.Stdout, cmd.Stderr = in, log
-	err = cmd.Start()
-	_ = in.Close()
-	if err != nil {
-		_ = out.Close()
+	if s.process, err = childproc.Start(cmd, logPath); err != nil {
+		port.Release()
 		return nil, fmt.Errorf("start %s: %w (build it with `make build`)", binary, err)
 	}
-	s := &Server{dir: dir, cmd: cmd, logPath: logPath, ended: make(chan error, 1)}
-	go func() { s.ended <- cmd.Wait() }()
-	if s.URL, err = s.welcome(ctx, out); err != nil {
-		return nil, errors.Join(err, s.Stop())
+	// The server prints its URL after it has written its token.
+	err = s.process.Await(ctx, startWithin, func(context.Context) bool {
+		log, _ := os.ReadFile(logPath)
+		return strings.Contains(string(log), " on "+s.URL)
+	})
+	if err != nil {
+		_ = s.Stop() // err has the log already
+		return nil, err
 	}
 	return s, nil
 }
 
-// welcome waits for the line that names the address.
-func (s *Server) welcome(ctx context.Context, out *os.File) (string, error) {
-	found := make(chan string, 1)
-	go func() {
-		defer func() { _ = out.Close() }()
-		in := bufio.NewReader(out)
-		line, _ := in.ReadString('\n')
-		_, rest, _ := strings.Cut(line, " on ")
-		url, _, _ := strings.Cut(rest, " ")
-		found <- strings.TrimSpace(url)
-		_, _ = io.Copy(io.Discard, in)
-	}()
-	t := time.NewTimer(startWithin)
-	defer t.Stop()
-	select {
-	case url := <-found:
-		if !strings.HasPrefix(url, "http://") {
-			return "", fmt.Errorf("the server did not print its address; server log:\n%s", s.logTail())
-		}
-		return url, nil
-	case <-t.C:
-		return "", fmt.Errorf("the server was not ready within %v; server log:\n%s", startWithin, s.logTail())
-	case <-ctx.Done():
-		return "", ctx.Err()
-	}
-}
-
-// logTail is the end of the server's log.
-func (s *Server) logTail() string {
-	data, _ := os.ReadFile(s.logPath)
-	return string(data[max(0, len(data)-4096):])
-}
-
 // Stop interrupts the server and waits for its end.
 func (s *Server) Stop() error {
-	_ = s.cmd.Process.Signal(os.Interrupt)
-	t := time.NewTimer(stopWithin)
-	defer t.Stop()
-	select {
-	case err := <-s.ended:
-		if err != nil {
-			return fmt.Errorf("the server exited with %w; server log:\n%s", err, s.logTail())
-		}
-		return nil
-	case <-t.C:
-		_ = s.cmd.Process.Kill()
-		return fmt.Errorf("the server did not stop within %v and was killed: %w", stopWithin, <-s.ended)
-	}
+	defer s.port.Release()
+	return s.process.Stop(context.Background(), os.Interrupt, stopWithin)
 }
 
 // Client speaks the public API as the development tenant.

@@ -119,7 +119,7 @@ func (c *cluster) welcome() {
 	first, second := c.nodes[0], c.nodes[min(1, len(c.nodes)-1)]
 	c.say("\n%d nodes; data in %s\n", len(c.nodes), c.dir)
 	for _, n := range c.nodes {
-		c.say("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s", n.name, n.api, n.gossip, n.actors, n.metrics, n.pid(), n.logPath)
+		c.say("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s", n.name, n.api, n.gossip, n.actors, n.metrics, n.process.PID(), n.logPath)
 	}
 	c.say(`
 In another terminal, with any of the nodes:
@@ -132,7 +132,7 @@ In another terminal, with any of the nodes:
   kill -9 %[5]d    # the other nodes take over in seconds, and this one is restarted
 
 Ctrl-C drains the nodes one by one and stops the cluster. The data is kept.
-`, c.binary, first.data, first.api, second.api, second.pid())
+`, c.binary, first.data, first.api, second.api, second.process.PID())
 }
 
 // lock keeps a second run from the folder.

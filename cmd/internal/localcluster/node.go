@@ -3,32 +3,27 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"syscall"
 	"time"
+
+	"granary.dev/granary/internal/childproc"
 )
 
 const (
 	readyTimeout = 60 * time.Second
-	pollEvery    = 100 * time.Millisecond
 	// drainTimeout is how long a node may take to give everything away.
 	drainTimeout = 40 * time.Second
 	// restartAfter is the pause before a crashed node is started again; it
 	// doubles while the node crashes again within a minute.
 	restartAfter = 5 * time.Second
 	restartMost  = time.Minute
-	// logTail is how much of a log goes into an error.
-	logTail = 2 << 10
 )
 
 // node is one node's place; its processes come and go.
@@ -39,10 +34,7 @@ type node struct {
 	binary              string
 	args, env           []string
 
-	mu    sync.Mutex
-	cmd   *exec.Cmd
-	ended chan struct{} // closed when the process was waited for
-	err   error         // how it ended
+	process *childproc.Process // only supervise uses it while that runs
 }
 
 func newNode(o options, i int, store string) *node {
@@ -59,60 +51,22 @@ func newNode(o options, i int, store string) *node {
 
 // start runs the program over a fresh log, or goes on with the log of this run.
 func (n *node) start() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	mode := os.O_APPEND
-	if n.cmd == nil {
-		mode = os.O_TRUNC
+	if n.process == nil {
+		_ = os.Remove(n.logPath) // there is none in the first run
 	}
-	log, err := os.OpenFile(n.logPath, os.O_CREATE|os.O_WRONLY|mode, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.Close() }() // the process has its own
 	cmd := exec.CommandContext(context.Background(), n.binary, n.args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = n.env, log, log
-	// A group of its own: ^C in the terminal is for us, who stop the nodes in turn.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	dieWithParent(cmd.SysProcAttr)
-	if err := cmd.Start(); err != nil {
+	cmd.Env, cmd.SysProcAttr = n.env, childproc.Attributes(syscall.SIGTERM)
+	process, err := childproc.Start(cmd, n.logPath)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	ended := make(chan struct{})
-	n.cmd, n.ended, n.err = cmd, ended, nil
-	go func() {
-		err := cmd.Wait()
-		n.mu.Lock()
-		n.err = err
-		n.mu.Unlock()
-		close(ended)
-	}()
+	n.process = process
 	return nil
-}
-
-func (n *node) pid() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.cmd.Process.Pid
-}
-
-// end gives the channel that closes when the process has ended.
-func (n *node) end() <-chan struct{} {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.ended
-}
-
-// result is how the process ended; nil when it was on purpose.
-func (n *node) result() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.err
 }
 
 func (n *node) running() bool {
 	select {
-	case <-n.end():
+	case <-n.process.Exited():
 		return false
 	default:
 		return true
@@ -121,47 +75,7 @@ func (n *node) running() bool {
 
 // awaitReady waits until the node serves; its error has the end of the log.
 func (n *node) awaitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	for !n.ready(ctx) {
-		select {
-		case <-tick.C:
-		case <-n.end():
-			return fmt.Errorf("%s exited during startup (%w); last lines of %s:\n%s", n.name, n.result(), n.logPath, n.tail())
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.Canceled) {
-				return ctx.Err()
-			}
-			return fmt.Errorf("%s is not ready after %v; last lines of %s:\n%s", n.name, readyTimeout, n.logPath, n.tail())
-		}
-	}
-	return nil
-}
-
-func (n *node) ready(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.api+"/ready", http.NoBody)
-	if err != nil {
-		return false
-	}
-	req.Close = true
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return false
-	}
-	_ = res.Body.Close()
-	return res.StatusCode == http.StatusOK
-}
-
-func (n *node) tail() []byte {
-	data, err := os.ReadFile(n.logPath)
-	if err != nil {
-		return []byte(err.Error())
-	}
-	return bytes.TrimSpace(data[max(0, len(data)-logTail):])
+	return n.process.Await(ctx, readyTimeout, childproc.RespondsOK("http://"+n.api+"/ready"))
 }
 
 // supervise starts the node again when it crashes, until ctx ends.
@@ -170,11 +84,11 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 	for {
 		began := time.Now()
 		select {
-		case <-n.end():
+		case <-n.process.Exited():
 		case <-ctx.Done():
 			return
 		}
-		err := n.result()
+		err := n.process.Wait()
 		if err == nil {
 			say("%s exited", n.name)
 			return
@@ -193,7 +107,7 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 			say("%v", err)
 			return
 		}
-		say("%s restarted, pid %d", n.name, n.pid())
+		say("%s restarted, pid %d", n.name, n.process.PID())
 	}
 }
 
@@ -202,22 +116,8 @@ func (n *node) stop(hard context.Context) error {
 	if !n.running() {
 		return nil
 	}
-	n.mu.Lock()
-	process := n.cmd.Process
-	n.mu.Unlock()
-	_ = process.Signal(syscall.SIGTERM) // it may have ended this moment
-	patience := time.NewTimer(drainTimeout)
-	defer patience.Stop()
-	select {
-	case <-n.end():
-		if err := n.result(); err != nil {
-			return fmt.Errorf("%s did not shut down cleanly: %w; see %s", n.name, err, n.logPath)
-		}
-		return nil
-	case <-hard.Done():
-	case <-patience.C:
+	if err := n.process.Stop(hard, syscall.SIGTERM, drainTimeout); err != nil {
+		return fmt.Errorf("%s did not shut down cleanly: %w", n.name, err)
 	}
-	_ = process.Kill()
-	<-n.end()
-	return fmt.Errorf("%s had to be killed; see %s", n.name, n.logPath)
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/proxytest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -29,9 +30,9 @@ func open(t *testing.T, m *nodetest.Member, service, operation string) *granaryv
 // hear so at once, operators see it, and all goes on by itself when it is back.
 func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 	t.Parallel()
-	for name, fail := range map[string]struct{ begin, end func(*nodetest.Link) }{
-		"stopped": {(*nodetest.Link).Cut, (*nodetest.Link).Mend},
-		"hanging": {(*nodetest.Link).Hold, (*nodetest.Link).Release},
+	for name, fail := range map[string]struct{ begin, end func(*proxytest.Link) }{
+		"stopped": {(*proxytest.Link).Cut, (*proxytest.Link).Mend},
+		"hanging": {(*proxytest.Link).Hold, (*proxytest.Link).Release},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +63,7 @@ func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 // E1: an embedding service that is away is a breaker, too.
 func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
 	t.Parallel()
-	link := nodetest.NewLink(t, embeddingService(t).Listener.Addr().String())
+	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
 	m := nodetest.StartCluster(t, pg.Database(t), 1, func(c *node.Config) {
 		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: "http://" + link.Addr() + "/v1", Model: "m", Dims: 3}
 	}).Nodes[0]
@@ -80,7 +81,7 @@ func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
 // E1: a server that stands alone shows what it leaves alone, too.
 func TestALoneServerShowsWhatItLeavesAlone_E1(t *testing.T) {
 	t.Parallel()
-	link := nodetest.NewLink(t, embeddingService(t).Listener.Addr().String())
+	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
 	s := nodetest.Start(t, func(c *node.Config) {
 		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: "http://" + link.Addr() + "/v1", Model: "m", Dims: 3}
 	})

@@ -154,7 +154,7 @@ auth: {issuers: [{issuer: idp, audiences: [api], algorithms: [EdDSA], tenant: ac
 	expect("warning clocks by 1h", "warning certificates expires", "error models dim", "warning ports listen .* is in use")
 
 	ok(conn.Exec(t.Context(), alter+` SET default_transaction_read_only = on`))(t)
-	ok(0, redis.Kill())(t)
+	redis.Kill()
 	broken.Store(true)
 	bucket.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
 	qdrant.Stop()

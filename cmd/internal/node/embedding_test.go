@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/proxytest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -40,7 +41,7 @@ func embeddingService(t *testing.T) *httptest.Server {
 // searches say so; when it is back all goes on, without a restart and after one.
 func TestNothingIsLostWhileTheEmbeddingServiceComesAndGoes_E3_E4(t *testing.T) {
 	t.Parallel()
-	link := nodetest.NewLink(t, embeddingService(t).Listener.Addr().String())
+	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
 	s := nodetest.Start(t, func(c *node.Config) {
 		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: "http://" + link.Addr() + "/v1", Model: "m", Dims: 3, Timeout: time.Second}
 	})

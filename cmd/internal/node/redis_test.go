@@ -187,9 +187,7 @@ func redisKilled(t *testing.T, c *nodetest.Cluster, server *redistest.Server, kb
 		nodetest.Await(t, "searches are answered "+what, func() bool { return asked.Load() > had+20 })
 	}
 	more("with Redis")
-	if err := server.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	server.Kill()
 	more("without Redis")
 	r, err := c.Nodes[0].Operator.Cluster.InvalidateCache(t.Context(), &granaryv1.InvalidateCacheRequest{Pattern: "questions"})
 	if err != nil || r.GetSharedCache() != granaryv1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE {

@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/proxytest"
 	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/internal/tracing/tracingtest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -145,7 +146,7 @@ func child(t *testing.T, all []tracingtest.Span, of tracingtest.Span, name strin
 // no span has anything of the content.
 func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 	r, web := tracingtest.Start(t), newServices(t)
-	link := nodetest.NewLink(t, web.Listener.Addr().String())
+	link := proxytest.NewLink(t, web.Listener.Addr().String())
 	s := nodetest.Start(t, traced(r), func(c *node.Config) {
 		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: "http://" + link.Addr() + "/v1", Model: "m", Dims: 3, Timeout: time.Second}
 		c.Fetch.Ports = []uint16{uint16(web.Listener.Addr().(*net.TCPAddr).Port)}

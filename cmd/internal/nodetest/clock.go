@@ -92,7 +92,7 @@ func (c *Cluster) step(ctx context.Context, nodes []*Member) error {
 		time.Sleep(20 * time.Millisecond) // polling the database
 		var connected []string
 		for _, m := range nodes {
-			if m.Store.passes() {
+			if m.Store.Passes() {
 				connected = append(connected, m.Actors.Addr())
 			}
 		}

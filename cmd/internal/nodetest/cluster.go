@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/proxytest"
 )
 
 // Cluster is several whole nodes on one database, in one test process.
@@ -35,8 +36,8 @@ type Cluster struct {
 type Member struct {
 	*Server
 	Name   string
-	Store  *Link
-	Actors *Link
+	Store  *proxytest.Link
+	Actors *proxytest.Link
 
 	cluster *Cluster
 }
@@ -84,7 +85,7 @@ func (c *Cluster) Make(edit ...func(*node.Config)) *Member {
 	if len(c.Nodes) > 0 {
 		gossip = FreeAddr(c.t)
 	}
-	m := &Member{cluster: c, Store: newLink(c.t, c.store.Host), Actors: newLink(c.t, actors)}
+	m := &Member{cluster: c, Store: proxytest.Open(c.t, c.store.Host), Actors: proxytest.Open(c.t, actors)}
 	address := *c.store
 	address.Host = m.Store.Addr()
 	m.Server = newServer(c.t, slices.Concat([]func(*node.Config){func(cfg *node.Config) {
@@ -132,8 +133,8 @@ func (c *Cluster) close() {
 	}
 	all.Wait()
 	for _, m := range c.Nodes {
-		m.Store.close()
-		m.Actors.close()
+		m.Store.Close()
+		m.Actors.Close()
 		c.checkSecrets(m)
 	}
 	c.Audit(c.t)

@@ -1,4 +1,5 @@
-package nodetest
+// Package proxytest injects network faults between a test and a server.
+package proxytest
 
 import (
 	"context"
@@ -27,13 +28,13 @@ type Link struct {
 // NewLink makes a way to an address until the test ends; its own address is Addr.
 func NewLink(t testing.TB, to string) *Link {
 	t.Helper()
-	k := newLink(t, to)
-	t.Cleanup(k.close)
+	k := Open(t, to)
+	t.Cleanup(k.Close)
 	return k
 }
 
-// newLink is NewLink for whoever closes it himself.
-func newLink(t testing.TB, to string) *Link {
+// Open is NewLink for a caller that closes the link.
+func Open(t testing.TB, to string) *Link {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -47,7 +48,8 @@ func newLink(t testing.TB, to string) *Link {
 	return k
 }
 
-func (k *Link) close() {
+// Close ends the link and its connections.
+func (k *Link) Close() {
 	k.mu.Lock()
 	k.done = true
 	k.mu.Unlock()
@@ -97,8 +99,8 @@ func (k *Link) Release() {
 	}
 }
 
-// passes tells whether the link is neither cut nor held.
-func (k *Link) passes() bool {
+// Passes tells whether the link is neither cut nor held.
+func (k *Link) Passes() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	select {
