@@ -12,9 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect/v2"
-	"connectrpc.com/connect/v2/connecthttp"
-
+	"granary.dev/granary/client"
 	"granary.dev/granary/internal/childproc"
 	"granary.dev/granary/internal/porttest"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -77,10 +75,10 @@ func (s *Server) Stop() error {
 // Client speaks the public API as the development tenant.
 type Client struct {
 	transport *http.Transport
+	api       *client.Client
 	KBs       granaryv1connect.KnowledgeBaseServiceClient
 	Documents granaryv1connect.DocumentServiceClient
 	Search    granaryv1connect.SearchServiceClient
-	Events    granaryv1connect.EventServiceClient
 }
 
 // Dial connects to the server; Close ends that.
@@ -89,22 +87,22 @@ func (s *Server) Dial() (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the server's token: %w", err)
 	}
+	return Dial(s.URL, strings.TrimSpace(string(token)))
+}
+
+// Dial connects to any server.
+func Dial(url, token string) (*Client, error) {
 	t := &http.Transport{Protocols: new(http.Protocols)}
 	t.Protocols.SetUnencryptedHTTP2(true)
-	authorize := func(next connect.ClientFunc) connect.ClientFunc {
-		return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
-			if info, ok := connect.CallInfoForClientContext(ctx); ok {
-				info.RequestHeader().Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-			}
-			return next(ctx, spec)
-		}
+	api, err := client.New(url, client.Token(token), client.HTTP(&http.Client{Transport: t}))
+	if err != nil {
+		return nil, err
 	}
-	c := connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: t}, s.URL), authorize)
-	return &Client{transport: t,
+	c := api.Conn()
+	return &Client{transport: t, api: api,
 		KBs:       granaryv1connect.NewKnowledgeBaseServiceClient(c),
 		Documents: granaryv1connect.NewDocumentServiceClient(c),
 		Search:    granaryv1connect.NewSearchServiceClient(c),
-		Events:    granaryv1connect.NewEventServiceClient(c),
 	}, nil
 }
 

@@ -11,6 +11,16 @@ import (
 	"granary.dev/granary/cmd/internal/nodetest"
 )
 
+func dial(t *testing.T, server *nodetest.Server) *devserver.Client {
+	t.Helper()
+	c, err := devserver.Dial(server.URL, server.Token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
 func TestMain(m *testing.M) { nodetest.Main(m) }
 
 // write makes files below a new folder from pairs of path and content.
@@ -51,7 +61,7 @@ func TestC5_QuestionSetsAreMeasuredThroughTheAPI(t *testing.T) {
 		t.Fatalf("read %+v", sets)
 	}
 	server := nodetest.StartWithModel(t)
-	c := &devserver.Client{KBs: server.KBs, Documents: server.Documents, Search: server.Search, Events: server.Events}
+	c := dial(t, server)
 	for _, s := range sets {
 		if err := c.Add(t.Context(), os.Stderr, s.knowledgeBase(), s.files()); err != nil {
 			t.Fatal(err)
@@ -89,7 +99,7 @@ func TestC5_LookAlikeSetsCountTheEvidenceAndNotTheDocument(t *testing.T) {
 		t.Errorf("the questions on company B: %+v, %v", sets[1].questions, err)
 	}
 	server := nodetest.Start(t)
-	c := &devserver.Client{KBs: server.KBs, Documents: server.Documents, Search: server.Search, Events: server.Events}
+	c := dial(t, server)
 	if err := c.Add(t.Context(), os.Stderr, sets[0].knowledgeBase(), sets[0].files()); err != nil {
 		t.Fatal(err)
 	}
