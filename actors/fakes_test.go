@@ -166,7 +166,6 @@ type embedder struct {
 }
 
 func (e embedder) Model() string { return model + e.next }
-func (embedder) Dims() int       { return dims }
 
 func (e embedder) Passages(ctx context.Context, in []embed.Input) (out []pipeline.Embedding, err error) {
 	err = e.f.run(op{ctx: ctx, name: "Passages", texts: len(in)}, func() error {

@@ -35,9 +35,6 @@ var (
 	ErrPanicked error = &Error{Reason: ReasonPanicked}
 	// ErrStopped says that the node stops or has stopped.
 	ErrStopped error = &Error{Reason: ReasonStopped}
-	// ErrMalformed says that a message could not be carried to or from another
-	// node: it is too large, or the nodes' versions do not go together.
-	ErrMalformed error = &Error{Reason: ReasonMalformed}
 	// ErrNoNode says that the cluster has no node of that name.
 	ErrNoNode error = &Error{Reason: ReasonNoNode}
 	// ErrNodeState says that the node is not in a state for what was asked.

@@ -54,9 +54,6 @@ func (m *Model) UnitVector(owner, field string, vector []float32) ([]float32, er
 // Model implements [Embedder].
 func (e *External) Model() string { return e.id }
 
-// Dims implements [Embedder].
-func (e *External) Dims() int { return e.dimensions }
-
 // Passages implements [Embedder].
 func (e *External) Passages(context.Context, []embed.Input) ([]pipeline.Embedding, error) {
 	return nil, VectorFailure(kb.CheckDimensions("the document", 0, e.id))

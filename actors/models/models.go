@@ -14,7 +14,6 @@ import (
 // An Embedder computes embeddings. Its errors are *pipeline.Error.
 type Embedder interface {
 	Model() string
-	Dims() int
 	Passages(ctx context.Context, in []embed.Input) ([]pipeline.Embedding, error)
 	Query(ctx context.Context, in embed.Input) ([]pipeline.QueryVector, error)
 }

@@ -65,19 +65,6 @@ func (b *Backoff) HandleFailure(_ *actor.ActorSystem, supervisor actor.Superviso
 	}
 }
 
-// Cancel cancels a child's pending restart and reports whether there was one. The child stays suspended,
-// so the caller must stop it.
-func (b *Backoff) Cancel(child *actor.PID) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	t, ok := b.pending[child.GetId()]
-	if ok {
-		t.Stop()
-		delete(b.pending, child.GetId())
-	}
-	return ok
-}
-
 // Close cancels all pending restarts. Children that fail afterwards are stopped. The parent calls Close
 // when it stops; it is idempotent.
 func (b *Backoff) Close() {

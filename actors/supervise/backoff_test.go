@@ -196,20 +196,17 @@ func TestAParentWaitsForNothingWhileAChildIsDelayed(t *testing.T) {
 	})
 }
 
-func TestCancelAndCloseLeaveNoRestartBehind(t *testing.T) {
+func TestCloseLeavesNoRestartBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var starts []time.Duration
 		b := &supervise.Backoff{Initial: time.Minute, MaxRetries: 3}
 		w := newWorld(&parent{Backoff: b, child: failing(&starts, time.Now())})
 		synctest.Wait()
-		if !b.Cancel(w.child) || b.Cancel(w.child) {
-			t.Error("Cancel must find the pending restart, once")
-		}
 		reply := make(chan *actor.PID, 1)
 		w.system.Root.Send(w.parent, spawn{reply})
 		<-reply
 		synctest.Wait()
-		w.end() // the parent closes it while the second child waits
+		w.end() // the parent closes it while both children wait
 		b.Close()
 		time.Sleep(time.Hour)
 		if len(starts) != 2 {

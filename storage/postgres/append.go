@@ -21,7 +21,6 @@ func (s *Store) Append(ctx context.Context, f journal.Fence, b journal.Batch) er
 	if err == nil {
 		err = s.commits.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error { return s.appendBatch(ctx, q, f, b) })
 	}
-	s.outcomes.count(err)
 	return err
 }
 

@@ -86,7 +86,9 @@ func TestSessionSettingsAreOursWhateverTheAddressSays(t *testing.T) {
 			}
 		}
 	}
-	check(t, s.Ping(t.Context()))
+	if _, err := s.Paused(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestD4_PoolMetricsShowWhoWaits(t *testing.T) {

@@ -186,18 +186,16 @@ func (p *pool) transactOn(ctx context.Context, run func(context.Context, wire) e
 
 // PoolStats are the counters and gauges of one pool of connections.
 type PoolStats struct {
-	Max          int32         // most connections it may have
-	Total        int32         // open or being opened
-	InUse        int32         // taken by an operation
-	Idle         int32         // open and free
-	Opened       int64         // connections opened since the start
-	Acquired     int64         // times an operation took one
-	Waited       int64         // times an operation had to wait for one
-	WaitTime     time.Duration // sum of those waits
-	Cancelled    int64         // waits that ended with their context
-	Resets       int64         // times all were dropped because one was found broken
-	LifetimeEnds int64         // closed for their age
-	IdleEnds     int64         // closed for being idle
+	Max       int32         // most connections it may have
+	Total     int32         // open or being opened
+	InUse     int32         // taken by an operation
+	Idle      int32         // open and free
+	Opened    int64         // connections opened since the start
+	Acquired  int64         // times an operation took one
+	Waited    int64         // times an operation had to wait for one
+	WaitTime  time.Duration // sum of those waits
+	Cancelled int64         // waits that ended with their context
+	Resets    int64         // times all were dropped because one was found broken
 }
 
 func (p *pool) stats() PoolStats {
@@ -207,6 +205,5 @@ func (p *pool) stats() PoolStats {
 		Opened: s.NewConnsCount(), Acquired: s.AcquireCount(),
 		Waited: s.EmptyAcquireCount(), WaitTime: s.EmptyAcquireWaitTime(),
 		Cancelled: s.CanceledAcquireCount(), Resets: p.resets.Load(),
-		LifetimeEnds: s.MaxLifetimeDestroyCount(), IdleEnds: s.MaxIdleDestroyCount(),
 	}
 }

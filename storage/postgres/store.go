@@ -37,7 +37,6 @@ type Store struct {
 	firstLeases atomic.Pointer[leaseEnds] // at the first Claim
 	provenPeers sync.Map                  // addresses that passed IsUsedBy
 
-	outcomes  outcomes
 	collector context.CancelFunc
 	collected chan struct{} // closed when the collector has ended
 	closeOnce sync.Once
@@ -119,11 +118,6 @@ func (s *Store) checkEncoding(ctx context.Context) error {
 	return err
 }
 
-// Ping tells whether the database answers.
-func (s *Store) Ping(ctx context.Context) error {
-	return s.across(forHealth).ping(ctx)
-}
-
 // Close ends the collector, waits for the operations under way (each is
 // bounded by its time-out) and closes the connections. Later operations fail
 // with journal.ErrUnavailable. Idempotent.
@@ -144,44 +138,18 @@ func (s *Store) release() {
 	}
 }
 
-// outcomes counts how appends ended.
-type outcomes struct{ ok, fenced, inDoubt, unavailable, refused atomic.Int64 }
-
-func (o *outcomes) count(err error) {
-	switch {
-	case err == nil:
-		o.ok.Add(1)
-	case errors.Is(err, journal.ErrFenced):
-		o.fenced.Add(1)
-	case errors.Is(err, journal.ErrInDoubt):
-		o.inDoubt.Add(1)
-	case errors.Is(err, journal.ErrUnavailable):
-		o.unavailable.Add(1)
-	default:
-		o.refused.Add(1)
-	}
-}
-
-// Stats tells how the connections are used and how appends ended, since Open.
+// Stats tells how the connections are used, since Open.
 type Stats struct {
 	Commits PoolStats // appends, acquisitions and reads
 	Bulk    PoolStats // blobs, chunks, vectors, indexes, erasure
 	Across  PoolStats // what concerns several tenants: due work, the audit, collection
 	Leases  PoolStats // renewals, changes and reads of the view
 
-	Appended    int64 // appends committed
-	Fenced      int64 // appends of a stale holder
-	InDoubt     int64 // appends whose answer got lost
-	Unavailable int64 // appends that could not be tried
-	Refused     int64 // appends that were malformed, or their caller gave up before
 }
 
 // Stats reads the counters.
 func (s *Store) Stats() Stats {
-	o := &s.outcomes
 	return Stats{
 		Commits: s.commits.pool.stats(), Bulk: s.bulk.pool.stats(), Across: s.wide.stats(), Leases: s.leases.stats(),
-		Appended: o.ok.Load(), Fenced: o.fenced.Load(), InDoubt: o.inDoubt.Load(),
-		Unavailable: o.unavailable.Load(), Refused: o.refused.Load(),
 	}
 }

@@ -51,9 +51,6 @@ func (e *fixedEmbedder) burn(rounds int) {
 // Model implements actors.Embedder.
 func (e *fixedEmbedder) Model() string { return "fixed-cost" }
 
-// Dims implements actors.Embedder.
-func (e *fixedEmbedder) Dims() int { return dims }
-
 // Passages implements actors.Embedder.
 func (e *fixedEmbedder) Passages(_ context.Context, in []embed.Input) ([]pipeline.Embedding, error) {
 	out := make([]pipeline.Embedding, len(in))

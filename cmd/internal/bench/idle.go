@@ -21,8 +21,6 @@ const (
 
 type idleFlags struct {
 	tenants, samples int
-	heapProfile      string
-	cpuProfile       string
 }
 
 // idle measures what tenants cost that do nothing.
@@ -31,16 +29,11 @@ func idle(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("idle", flag.ContinueOnError)
 	fs.IntVar(&f.tenants, "tenants", 10_000, "tenants with one knowledge base each (the goal speaks of 100000)")
 	fs.IntVar(&f.samples, "samples", 1000, "activations to time")
-	fs.StringVar(&f.heapProfile, "heap-profile", "", "write a profile of the idle heap to this file")
-	fs.StringVar(&f.cpuProfile, "cpu-profile", "", "write a CPU profile of the activations to this file")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
 	if f.tenants <= 2*warmPairs || f.samples < 1 {
 		return fmt.Errorf("-tenants must be above %d and -samples above 0", 2*warmPairs)
-	}
-	if f.heapProfile != "" {
-		runtime.MemProfileRate = 4 << 10
 	}
 	c := rigConfig{embedder: newFixedEmbedder(0), trimAfter: trimAfter}
 	return withRig(ctx, c, func(r *rig) error {
@@ -103,9 +96,6 @@ func idleMemory(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 		float64(before)/1e6, warmPairs, float64(after-before)/1e6, pairs, runtime.NumGoroutine(), float64(pairs)/took.Seconds())
 	row("P5 idle pair of tenant and KB, in memory", fmt.Sprintf("%.0f bytes", per), "goal ≤ 4096 bytes", fmt.Sprintf("%.2f", per/4096),
 		fmt.Sprintf("%d pairs active and trimmed, one document of %d chunks each, live heap after GC", f.tenants, chunksPerKB))
-	if err := writeHeap(f.heapProfile); err != nil {
-		return err
-	}
 	start = time.Now()
 	if err := r.stop(ctx); err != nil {
 		return err
@@ -152,11 +142,6 @@ func activation(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 			return err
 		}
 	}
-	stop, err := startProfile(f.cpuProfile)
-	if err != nil {
-		return err
-	}
-	defer stop()
 	first := make([]time.Duration, 0, len(order))
 	second := make([]time.Duration, 0, len(order))
 	m := newMeter()

@@ -25,7 +25,6 @@ type ingestFlags struct {
 	docs, latencyDocs int
 	kbs               []int
 	cost              time.Duration
-	profile           string
 }
 
 // measureIngest measures ingestion.
@@ -35,7 +34,6 @@ func measureIngest(ctx context.Context, args []string) error {
 	fs.IntVar(&f.docs, "docs", 2000, "documents of each run (the goal speaks of 10000)")
 	fs.IntVar(&f.latencyDocs, "latency-docs", 500, "documents of the run for latency")
 	fs.DurationVar(&f.cost, "embed", 500*time.Microsecond, "CPU that the embedder burns for a chunk")
-	fs.StringVar(&f.profile, "profile", "", "write a CPU profile of the last run to this file")
 	kbs := fs.String("kbs", "1,10,100,1000", "knowledge bases of the runs")
 	if err := fs.Parse(args); err != nil {
 		return err
@@ -55,13 +53,9 @@ func measureIngest(ctx context.Context, args []string) error {
 		return err
 	}
 	rate := 0.0
-	for i, n := range f.kbs {
-		profile := ""
-		if i == len(f.kbs)-1 {
-			profile = f.profile
-		}
+	for _, n := range f.kbs {
 		var u usage
-		if rate, u, err = throughput(ctx, f, embedder, n, profile); err != nil {
+		if rate, u, err = throughput(ctx, f, embedder, n); err != nil {
 			return err
 		}
 		after, err := stagesAlone(ctx, embedder)
@@ -135,7 +129,7 @@ func (c *counter) wait(ctx context.Context) error {
 
 // throughput ingests into n knowledge bases, round robin, and gives documents
 // per second and what that took.
-func throughput(ctx context.Context, f ingestFlags, embedder *fixedEmbedder, n int, profile string) (rate float64, u usage, err error) {
+func throughput(ctx context.Context, f ingestFlags, embedder *fixedEmbedder, n int) (rate float64, u usage, err error) {
 	count := newCounter(f.docs)
 	err = onNode(ctx, rigConfig{embedder: embedder, onEvent: count.event}, func(r *rig) error {
 		at := places(n)
@@ -148,11 +142,6 @@ func throughput(ctx context.Context, f ingestFlags, embedder *fixedEmbedder, n i
 			texts[i] = d.document(i)
 		}
 		runtime.GC()
-		stop, err := startProfile(profile)
-		if err != nil {
-			return err
-		}
-		defer stop()
 		m := newMeter()
 		err = inParallel(uploaders, f.docs, func(i int) error {
 			p := at[i%n]

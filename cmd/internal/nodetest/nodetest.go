@@ -51,11 +51,10 @@ func Main(m *testing.M, after ...func() error) {
 
 // Server is a running node with clients of its API.
 type Server struct {
-	*Clients            // of the tenant dev
-	Operator   *Clients // with the operator's token: Cluster only
-	Data       string
-	URL        string
-	StopWithin time.Duration // longest time an orderly stop may take; 0 = 20 s
+	*Clients          // of the tenant dev
+	Operator *Clients // with the operator's token: Cluster only
+	Data     string
+	URL      string
 
 	t       testing.TB
 	node    *node.Node

@@ -38,9 +38,6 @@ type Options struct {
 	MaxBlockWords    int // except for a table or code block kept whole
 	OverlapSentences int // sentences repeated from the chunk before; 0 = none
 
-	// DetectLanguage returns the ISO 639-1 code of a chunk's text, or "" if it is unknown. The
-	// document's language applies if it is nil or returns "".
-	DetectLanguage func(text string) string
 }
 
 // DefaultOptions returns the built-in configuration.

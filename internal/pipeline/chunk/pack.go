@@ -6,8 +6,7 @@ import (
 
 // packer gathers the units of a document and then packs them into chunks.
 type packer struct {
-	doc    *pipeline.Parsed
-	detect func(string) string
+	doc *pipeline.Parsed
 
 	target, maxPlain, maxBlock int // quarter words
 	overlap                    int // sentences
@@ -24,7 +23,6 @@ type packer struct {
 func newPacker(doc *pipeline.Parsed, opt Options) *packer {
 	return &packer{
 		doc:          doc,
-		detect:       opt.DetectLanguage,
 		target:       opt.TargetWords * costWord,
 		maxPlain:     opt.MaxWords * costWord,
 		maxBlock:     opt.MaxBlockWords * costWord,
@@ -153,11 +151,6 @@ func (p *packer) emit(start, end int) {
 		Headings: p.path(start, end),
 		Language: p.doc.Language,
 		Kind:     kindOf(p.units[start:end]),
-	}
-	if p.detect != nil {
-		if language := p.detect(c.Text); language != "" {
-			c.Language = language
-		}
 	}
 	p.chunks = append(p.chunks, c)
 }

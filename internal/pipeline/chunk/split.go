@@ -24,7 +24,7 @@ func Split(doc *pipeline.Parsed, opt Options) ([]pipeline.Chunk, error) {
 		return nil, err
 	}
 	if doc.ChunkHeadings != nil {
-		return supplied(doc, blocks, opt)
+		return supplied(doc, blocks)
 	}
 	p := newPacker(doc, opt.withDefaults())
 	for i, b := range blocks {

@@ -198,19 +198,13 @@ func TestAChunkLiesOnThePageThatItCites_K4(t *testing.T) {
 	}
 }
 
-func TestC4_LanguageIsDetectedPerChunk(t *testing.T) {
+func TestC4_ChunksKeepTheirPage(t *testing.T) {
 	a, b := para(prose(12)), para(prose(13))
 	a.page, b.page = 3, 4
 	opt := chunk.DefaultOptions()
-	opt.DetectLanguage = func(s string) string {
-		if strings.Contains(s, "number 11") {
-			return "de"
-		}
-		return ""
-	}
 	chunks := split(t, build(a, b), opt)
-	if len(chunks) != 2 || chunks[0].Page != 3 || chunks[0].Language != "de" {
-		t.Fatalf("got %d chunks, first on page %d in %q", len(chunks), chunks[0].Page, chunks[0].Language)
+	if len(chunks) != 2 || chunks[0].Page != 3 {
+		t.Fatalf("got %d chunks, first on page %d", len(chunks), chunks[0].Page)
 	}
 }
 

@@ -53,9 +53,6 @@ func NewLegacy(parallel int) *Builtin { return &Builtin{newEnglish(parallel)} }
 // Model returns the stable id of the model.
 func (b *Builtin) Model() string { return b.engine.id() }
 
-// Dims returns 512, in both spaces.
-func (b *Builtin) Dims() int { return ngramDims }
-
 // Supports reports whether the model reads the input's language. Other inputs are embedded as n-grams.
 func (b *Builtin) Supports(in Input) bool { return b.engine.reads(in) }
 

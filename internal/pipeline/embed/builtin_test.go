@@ -20,7 +20,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // embedder is what a consumer would declare.
 type embedder interface {
 	Model() string
-	Dims() int
 	Passages(ctx context.Context, in []Input) ([]pipeline.Embedding, error)
 	Query(ctx context.Context, in Input) ([]pipeline.QueryVector, error)
 }

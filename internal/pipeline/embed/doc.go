@@ -17,7 +17,7 @@
 //
 // # Invariants
 //
-// Every vector has Dims() finite components and unit length. Results are in input order. A passage
+// Every vector has finite components and unit length. Results are in input order. A passage
 // has at least one vector unless it is blank or the service rejects it. On error the result is a
 // valid prefix, which need not be requested again. All methods are safe for concurrent use.
 package embed

@@ -87,9 +87,6 @@ func NewLocal(id string, dims int, open func() (Runner, error)) *Local {
 // Model returns the id of the vectors.
 func (l *Local) Model() string { return l.id }
 
-// Dims returns the length of a vector.
-func (l *Local) Dims() int { return l.dims }
-
 // Scale loads the model and returns the range of its cosines.
 func (l *Local) Scale() (pipeline.CosineScale, error) {
 	loaded, err := l.load()

@@ -183,9 +183,6 @@ func (r *Remote) Close() {
 // Model returns the id of the vectors.
 func (r *Remote) Model() string { return r.id }
 
-// Dims returns the length of a vector.
-func (r *Remote) Dims() int { return r.config.Dims }
-
 // Outage returns the service's availability.
 func (r *Remote) Outage() service.Outage { return r.outage.State() }
 

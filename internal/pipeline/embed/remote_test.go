@@ -83,8 +83,8 @@ func TestRemoteBatchesAndKeepsTheOrder(t *testing.T) {
 	if err != nil || len(query) != 1 || query[0].Space != pipeline.SpaceModel || len(query[0].Vector) != 3 {
 		t.Errorf("query: %v, %v", query, err)
 	}
-	if o.Model() != "test-model/3" || o.Dims() != 3 {
-		t.Errorf("model %q, dims %d", o.Model(), o.Dims())
+	if o.Model() != "test-model/3" {
+		t.Errorf("model %q", o.Model())
 	}
 }
 

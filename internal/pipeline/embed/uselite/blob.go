@@ -32,17 +32,6 @@ var builtinBlob []byte
 // aliases them; everything else is expanded to float32 (about 20 MB).
 func Builtin() (*Weights, error) { return DecodeBlob(builtinBlob) }
 
-// BuiltinVocabulary returns the pieces alone, which is much cheaper. The
-// checksum is not verified: [Builtin] does that.
-func BuiltinVocabulary() ([]Piece, error) {
-	r := &blobReader{data: builtinBlob}
-	if string(r.bytes(len(blobMagic))) != blobMagic {
-		return nil, ErrBlob
-	}
-	pieces := r.pieces()
-	return pieces, r.err
-}
-
 // EncodeBlob quantises w and returns the blob.
 func EncodeBlob(w *Weights) ([]byte, error) {
 	if err := w.Validate(); err != nil {

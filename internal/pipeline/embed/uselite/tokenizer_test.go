@@ -10,11 +10,11 @@ import (
 
 func testTokenizer(t testing.TB) *Tokenizer {
 	t.Helper()
-	pieces, err := BuiltinVocabulary()
+	weights, err := Builtin()
 	if err != nil {
 		t.Fatal(err)
 	}
-	tokenizer, err := NewTokenizer(pieces)
+	tokenizer, err := NewTokenizer(weights.Vocabulary)
 	if err != nil {
 		t.Fatal(err)
 	}
