@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/internal/ctxtime"
 )
 
 // safeKey marks a context whose request may run twice.
@@ -231,12 +233,5 @@ func (n *Node) pause(ctx context.Context, d time.Duration, deadline time.Time) b
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= d {
 		return false
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return ctxtime.Sleep(ctx, d) == nil
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+
+	"granary.dev/granary/internal/atomicfile"
 )
 
 // disk keeps segments; it is a port so that tests can let it fail.
@@ -204,7 +206,7 @@ func (d osDisk) make(f *os.File, number, size int64) (*segment, error) {
 	}
 	if err == nil {
 		s.durable.Store(s.written)
-		err = syncFolder(d.dir)
+		err = atomicfile.SyncDir(d.dir)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -232,18 +234,6 @@ type dataFile struct{ *os.File }
 
 // Sync implements writer.
 func (f dataFile) Sync() error { return syncData(f.File) }
-
-func syncFolder(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	err = f.Sync()
-	if closing := f.Close(); err == nil {
-		err = closing
-	}
-	return err
-}
 
 func (d osDisk) open(number int64) (reading, error) { return os.Open(d.path(number)) }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -170,11 +171,7 @@ func (l *Log) deliver(ctx context.Context, batch []journal.Access) bool {
 			told = true
 			l.log.Warn("cannot ship the audit log to the store; buffering it on local disk", slog.Any("error", err))
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if ctxtime.Sleep(ctx, wait) != nil {
 			return false
 		}
 	}

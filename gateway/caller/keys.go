@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -117,7 +118,7 @@ func (u *keyUsage) record(auth *Authenticator, p Principal, remote string) {
 	}
 	if !gathering {
 		auth.startBackground(func() {
-			_ = rpc.Sleep(auth.base, usageBatchDelay) // cut short by a shutdown, which waits for this
+			_ = ctxtime.Sleep(auth.base, usageBatchDelay) // cut short by a shutdown, which waits for this
 			u.flush(auth, p.Tenant)
 		})
 	}

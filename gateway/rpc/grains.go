@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -78,14 +79,10 @@ func IsTransient(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded)
 }
 
-// Sleep waits for d, or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
+// Timestamp converts a time, and the zero time to nil.
+func Timestamp(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
 		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
+	return timestamppb.New(t)
 }

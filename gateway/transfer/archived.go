@@ -55,9 +55,7 @@ func specOf(d archive.Document) (*v1.DocumentSpec, error) {
 	if !d.ExpireTime.IsZero() {
 		spec.Expiration = &v1.DocumentSpec_ExpireTime{ExpireTime: timestamppb.New(d.ExpireTime)}
 	}
-	if !d.DocumentTime.IsZero() {
-		spec.DocumentTime = timestamppb.New(d.DocumentTime)
-	}
+	spec.DocumentTime = rpc.Timestamp(d.DocumentTime)
 	if d.Chunking != nil {
 		spec.Chunking = &v1.ChunkingConfig{}
 		if protojson.Unmarshal(d.Chunking, spec.Chunking) != nil {

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/tracing"
@@ -139,7 +140,7 @@ func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.Knowle
 		if err == nil || !rpc.IsTransient(err) || im.ctx.Err() != nil || time.Since(since) > rpc.RetryTimeout {
 			return reply, err
 		}
-		if err := rpc.Sleep(im.ctx, rand.N(backoff)+backoff/2); err != nil {
+		if err := ctxtime.Sleep(im.ctx, rand.N(backoff)+backoff/2); err != nil {
 			return nil, err
 		}
 		backoff = min(2*backoff, rpc.MaxBackoff)

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/atomicfile"
 )
 
 const (
@@ -50,21 +52,13 @@ func (f temporaryFile) Commit(context.Context) error {
 	if err := os.Rename(f.Name(), f.path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(f.path))
+	return atomicfile.SyncDir(filepath.Dir(f.path))
 }
 
 // Abort implements pendingFile.
 func (f temporaryFile) Abort() error {
 	_ = f.Close() // Commit may have closed it
 	return removeFile(f.Name())
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // Directory holds the scheduled backups of one store. The file names are its only state, so nodes
@@ -153,7 +147,7 @@ func (d Directory) remove(_ context.Context, name string) error {
 	if err := removeFile(filepath.Join(d.Path, name)); err != nil || !strings.HasSuffix(name, fileSuffix) {
 		return err
 	}
-	return syncDir(d.Path)
+	return atomicfile.SyncDir(d.Path)
 }
 
 func (d Directory) prefix() string { return filePrefix + d.StoreID + "-" }

@@ -9,6 +9,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -81,10 +83,8 @@ func (s *Schedule) Run(ctx context.Context) {
 			s.status.Failures++
 			s.mu.Unlock()
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3"
 )
@@ -173,10 +174,8 @@ func (w *sweep) removeExpired(ctx context.Context, namespace string) error {
 // Run checks and sweeps the bucket until ctx ends. Every node runs it.
 func (s *Store) Run(ctx context.Context) {
 	for {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, tickEvery) != nil {
 			return
-		case <-time.After(tickEvery):
 		}
 		if s.checked.Load() {
 			s.recordCheck(ctx, s.checkMarker(ctx, s.clusterID))

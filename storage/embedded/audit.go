@@ -93,21 +93,9 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	if limit <= 0 {
 		return nil, nil
 	}
-	var out []journal.StreamHead
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = ?1 AND stream > ?2 ORDER BY stream LIMIT ?3`,
-		[]any{tenant, after, limit}, func(rows *sql.Rows) error {
-			var h journal.StreamHead
-			if err := rows.Scan(&h.Stream, &h.Seq, &h.Hash, &h.Compacted); err != nil {
-				return classify(err)
-			}
-			out = append(out, h)
-			return nil
-		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
+		[]any{tenant, after, limit}, func(h *journal.StreamHead) []any { return []any{&h.Stream, &h.Seq, &h.Hash, &h.Compacted} })
 }
 
 // AuditTenants implements journal.AuditStore.
@@ -115,20 +103,8 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 	if limit <= 0 {
 		return nil, nil
 	}
-	var out []string
-	err := s.read.each(ctx, `SELECT DISTINCT tenant FROM audit_streams WHERE tenant > ?1 ORDER BY tenant LIMIT ?2`,
-		[]any{after, limit}, func(rows *sql.Rows) error {
-			var tenant string
-			if err := rows.Scan(&tenant); err != nil {
-				return classify(err)
-			}
-			out = append(out, tenant)
-			return nil
-		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
+	return queryAll(ctx, s.read, `SELECT DISTINCT tenant FROM audit_streams WHERE tenant > ?1 ORDER BY tenant LIMIT ?2`,
+		[]any{after, limit}, oneColumn[string])
 }
 
 // PutCheckpoint implements journal.AuditStore.

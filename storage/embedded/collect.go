@@ -170,13 +170,8 @@ func (s *Store) finishInterrupted(ctx context.Context) error {
 }
 
 func (s *Store) finishErasures(ctx context.Context) error {
-	var ids []journal.Identity
-	err := s.read.each(ctx, `SELECT tenant, kind, id FROM owner WHERE purging = 1`, nil, func(rows *sql.Rows) error {
-		var id journal.Identity
-		err := rows.Scan(&id.Tenant, &id.Kind, &id.ID)
-		ids = append(ids, id)
-		return classify(err)
-	})
+	ids, err := queryAll(ctx, s.read, `SELECT tenant, kind, id FROM owner WHERE purging = 1`, nil,
+		func(id *journal.Identity) []any { return []any{&id.Tenant, &id.Kind, &id.ID} })
 	if err != nil {
 		return err
 	}
@@ -193,15 +188,9 @@ func (s *Store) finishAttempts(ctx context.Context) error {
 		journal.Attempt
 		gen, pending int64
 	}
-	var list []found
-	err := s.read.each(ctx, `
+	list, err := queryAll(ctx, s.read, `
 		SELECT tenant, uid, attempt, gen, pending FROM attempts
-		WHERE pending <> 0 AND abs(pending) <= ?1`, []any{s.bootGen}, func(rows *sql.Rows) error {
-		var f found
-		err := rows.Scan(&f.Tenant, &f.UID, &f.ID, &f.gen, &f.pending)
-		list = append(list, f)
-		return classify(err)
-	})
+		WHERE pending <> 0 AND abs(pending) <= ?1`, []any{s.bootGen}, func(f *found) []any { return []any{&f.Tenant, &f.UID, &f.ID, &f.gen, &f.pending} })
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"context"
-	"database/sql"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -12,21 +11,9 @@ func (s *Store) Counters(ctx context.Context, id journal.Identity) ([]journal.Co
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
-	var out []journal.Counter
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT name, epoch, value FROM counters WHERE tenant = ?1 AND kind = ?2 AND id = ?3 ORDER BY name`,
-		[]any{id.Tenant, id.Kind, id.ID}, func(rows *sql.Rows) error {
-			var c journal.Counter
-			if err := rows.Scan(&c.Name, &c.Epoch, &c.Value); err != nil {
-				return classify(err)
-			}
-			out = append(out, c)
-			return nil
-		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
+		[]any{id.Tenant, id.Kind, id.ID}, func(c *journal.Counter) []any { return []any{&c.Name, &c.Epoch, &c.Value} })
 }
 
 func moveCounters(t *txn, id journal.Identity, b journal.Batch) error {

@@ -191,3 +191,22 @@ func (r *reader) each(ctx context.Context, query string, args []any, scan func(*
 }
 
 func (r *reader) close() error { return r.db.Close() }
+
+// queryAll returns a value for each row. fields returns the destinations of the columns.
+func queryAll[T any](ctx context.Context, r *reader, query string, args []any, fields func(*T) []any) (out []T, err error) {
+	err = r.each(ctx, query, args, func(rows *sql.Rows) error {
+		var v T
+		if err := rows.Scan(fields(&v)...); err != nil {
+			return classify(err)
+		}
+		out = append(out, v)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// oneColumn is the fields function of a query with one column.
+func oneColumn[T any](v *T) []any { return []any{v} }

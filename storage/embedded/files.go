@@ -78,14 +78,8 @@ func (s *Store) FileUsers(ctx context.Context, tenant, file, after string, limit
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return nil, err
 	}
-	err = s.read.each(ctx, `SELECT kb FROM file_uses WHERE tenant = ?1 AND file = ?2 AND kb > ?3 ORDER BY kb LIMIT ?4`,
-		[]any{tenant, file, after, limit}, func(rows *sql.Rows) error {
-			var id string
-			err := rows.Scan(&id)
-			out = append(out, id)
-			return classify(err)
-		})
-	return out, err
+	return queryAll(ctx, s.read, `SELECT kb FROM file_uses WHERE tenant = ?1 AND file = ?2 AND kb > ?3 ORDER BY kb LIMIT ?4`,
+		[]any{tenant, file, after, limit}, oneColumn[string])
 }
 
 // EndFileUses implements journal.FileStore.

@@ -27,12 +27,8 @@ func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, uncla
 // deletedObjects lists deleted objects if no backup needs them. A backup pins before its snapshot, so
 // one that begins after the check sees them as deleted.
 func (s *Store) deletedObjects(ctx context.Context, filter string, args ...any) (list []journal.Object, err error) {
-	err = s.read.each(ctx, `SELECT tenant, blob, namespace, id, size FROM objects `+filter, args, func(rows *sql.Rows) error {
-		var o journal.Object
-		err := rows.Scan(&o.Tenant, &o.Blob, &o.Namespace, &o.ID, &o.Size)
-		list = append(list, o)
-		return classify(err)
-	})
+	list, err = queryAll(ctx, s.read, `SELECT tenant, blob, namespace, id, size FROM objects `+filter, args,
+		func(o *journal.Object) []any { return []any{&o.Tenant, &o.Blob, &o.Namespace, &o.ID, &o.Size} })
 	if len(list) > 0 && s.pins.isPinned() {
 		return nil, journal.ErrBackupRunning
 	}
@@ -83,13 +79,8 @@ func (s *Store) IsUploading(ctx context.Context, id string) (uploading bool, err
 
 // CountObjects implements journal.ObjectStore.
 func (s *Store) CountObjects(ctx context.Context) (list []journal.ObjectCount, err error) {
-	err = s.read.each(ctx, `SELECT namespace, state, count(*), sum(size) FROM objects GROUP BY 1, 2`, nil, func(rows *sql.Rows) error {
-		var c journal.ObjectCount
-		err := rows.Scan(&c.Namespace, &c.State, &c.Count, &c.Bytes)
-		list = append(list, c)
-		return classify(err)
-	})
-	return list, err
+	return queryAll(ctx, s.read, `SELECT namespace, state, count(*), sum(size) FROM objects GROUP BY 1, 2`, nil,
+		func(c *journal.ObjectCount) []any { return []any{&c.Namespace, &c.State, &c.Count, &c.Bytes} })
 }
 
 // LargeBlobs implements journal.ObjectStore.
@@ -120,14 +111,8 @@ func (s *Store) AddNamespace(ctx context.Context, id string) error {
 
 // Namespaces implements journal.ObjectStore.
 func (s *Store) Namespaces(ctx context.Context) (list []journal.Namespace, err error) {
-	err = s.read.each(ctx, `SELECT id, owner, EXISTS (SELECT 1 FROM objects WHERE namespace = n.id) FROM object_namespaces n ORDER BY id`, nil,
-		func(rows *sql.Rows) error {
-			var n journal.Namespace
-			err := rows.Scan(&n.ID, &n.Owner, &n.InUse)
-			list = append(list, n)
-			return classify(err)
-		})
-	return list, err
+	return queryAll(ctx, s.read, `SELECT id, owner, EXISTS (SELECT 1 FROM objects WHERE namespace = n.id) FROM object_namespaces n ORDER BY id`, nil,
+		func(n *journal.Namespace) []any { return []any{&n.ID, &n.Owner, &n.InUse} })
 }
 
 // AdoptNamespaces implements journal.ObjectStore.

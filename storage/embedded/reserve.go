@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -180,10 +181,8 @@ func (s *Store) regainLoop(ctx context.Context) {
 			if err := s.regain(ctx); err != nil && ctx.Err() == nil {
 				s.log.Warn("failed to return free space to the file system", "error", err)
 			}
-			select {
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, lookForRoom) != nil {
 				return
-			case <-time.After(lookForRoom):
 			}
 		}
 	}

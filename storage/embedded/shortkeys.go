@@ -3,7 +3,6 @@ package embedded
 import (
 	"context"
 	"crypto/sha256"
-	"database/sql"
 	"encoding/hex"
 	"strings"
 
@@ -38,13 +37,7 @@ func modelNumber(t *txn, name string) (int64, error) {
 
 // Models lists the embedding models that chunks or vectors have used.
 func (s *Store) Models(ctx context.Context) (names []string, err error) {
-	err = s.read.each(ctx, `SELECT name FROM models WHERE name <> ''`, nil, func(rows *sql.Rows) error {
-		var name string
-		err := rows.Scan(&name)
-		names = append(names, name)
-		return classify(err)
-	})
-	return names, err
+	return queryAll(ctx, s.read, `SELECT name FROM models WHERE name <> ''`, nil, oneColumn[string])
 }
 
 func numberOf(t *txn, find, add string, key ...any) (number int64, err error) {

@@ -142,14 +142,9 @@ func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal
 	if err := s.read.row(ctx, `SELECT coalesce(min(day), ?1) FROM usage_lives`, []any{int64(to)}, &first); err != nil {
 		return nil, 0, err
 	}
-	err = s.read.each(ctx, `
+	list, err = queryAll(ctx, s.read, `
 		SELECT day, life, up, searches, relevance FROM usage_lives WHERE day BETWEEN ?1 AND ?2 ORDER BY day, life`,
-		[]any{int64(from), int64(to)}, func(rows *sql.Rows) error {
-			var l journal.NodeDay
-			err := rows.Scan(&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
-			list = append(list, l)
-			return classify(err)
-		})
+		[]any{int64(from), int64(to)}, func(l *journal.NodeDay) []any { return []any{&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance} })
 	return list, first, err
 }
 

@@ -236,10 +236,7 @@ func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int6
 	if err := checkText("tenant", tenant, "stream", stream); err != nil {
 		return err
 	}
-	return s.audited(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`, tenant, stream, upTo)
-		return err
-	})
+	return execute(ctx, s.audited(tenant), `DELETE FROM audit_streams WHERE tenant = $1 AND stream = $2 AND stream <> '' AND seq <= $3`, tenant, stream, upTo)
 }
 
 // RetireCheckpoints implements journal.AuditStore.

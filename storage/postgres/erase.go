@@ -136,12 +136,9 @@ func (s *Store) purgeGrain(ctx context.Context, id journal.Identity, below int64
 			return err
 		}
 	}
-	return s.bulk.of(id.Tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `
+	return execute(ctx, s.bulk.of(id.Tenant), `
 			UPDATE owner o SET purging = false
 			WHERE tenant = $1 AND kind = $2 AND id = $3 AND purging IS TRUE AND (
 				SELECT 1 FROM events e WHERE e.tenant = $1 AND e.kind = $2 AND e.id = $3 AND e.seq <= o.erased LIMIT 1) IS NULL`,
-			id.Tenant, id.Kind, id.ID)
-		return err
-	})
+		id.Tenant, id.Kind, id.ID)
 }

@@ -100,9 +100,6 @@ func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return err
 	}
-	return s.commits.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `DELETE FROM file_uses WHERE ctid = ANY (ARRAY(
+	return execute(ctx, s.commits.of(tenant), `DELETE FROM file_uses WHERE ctid = ANY (ARRAY(
 			SELECT ctid FROM file_uses WHERE tenant = $1 AND file BETWEEN $2 AND $2 ORDER BY file))`, tenant, file)
-		return err
-	})
 }

@@ -77,7 +77,7 @@ func (s *Store) StepFormat(ctx context.Context, newest int, all bool, keep time.
 			return err
 		}
 		f = f.next(newest, all, keep)
-		if _, err := tx.Exec(ctx, `UPDATE data_format SET version = $1, ready = $2, closed = $3`, f.Version, optional(f.Ready), optional(f.Closed)); err != nil {
+		if _, err := tx.Exec(ctx, `UPDATE data_format SET version = $1, ready = $2, closed = $3`, f.Version, orNull(f.Ready), orNull(f.Closed)); err != nil {
 			return err
 		}
 		if f.Closed.IsZero() {
@@ -88,11 +88,4 @@ func (s *Store) StepFormat(ctx context.Context, newest int, all bool, keep time.
 		return err
 	})
 	return f, err
-}
-
-func optional(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return &t
 }

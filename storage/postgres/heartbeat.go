@@ -67,10 +67,7 @@ func (s *Store) Recovering(ctx context.Context) ([]string, error) {
 
 // Recovered records that a store's node has no revocations to re-apply: it has done so, or has stopped.
 func (s *Store) Recovered(ctx context.Context, h Handover) error {
-	return s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `UPDATE node_heartbeat SET server = '' WHERE id = $1`, h.Heartbeat)
-		return err
-	})
+	return execute(ctx, s.across(forSecrets), `UPDATE node_heartbeat SET server = '' WHERE id = $1`, h.Heartbeat)
 }
 
 // maxRewindReports bounds what RewindReports returns.
@@ -79,10 +76,7 @@ const maxRewindReports = 100
 // PutRewindReport stores a node's report, as JSON, about what a replaced store had and this
 // database lacks.
 func (s *Store) PutRewindReport(ctx context.Context, h Handover, report []byte) error {
-	return s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `INSERT INTO rewind_reports (id, report) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`, h.Heartbeat, report)
-		return err
-	})
+	return execute(ctx, s.across(forSecrets), `INSERT INTO rewind_reports (id, report) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`, h.Heartbeat, report)
 }
 
 // RewindReports returns the newest unacknowledged reports, newest first.

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -221,10 +222,8 @@ func (s *Store) isAbandoned(ctx context.Context, w Witness) (bool, error) {
 		return false, err
 	}
 	for end := time.Now().Add(s.ttl); held && time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-time.After(leasePoll):
+		if err := ctxtime.Sleep(ctx, leasePoll); err != nil {
+			return false, err
 		}
 		var now leaseEnds
 		if now, held, err = s.readLeases(ctx); err != nil || !maps.Equal(now, first) {

@@ -158,3 +158,9 @@ func (s *Store) unlessBackingUp(ctx context.Context, list []journal.Object, err 
 	}
 	return list, nil
 }
+
+// execute is execOn for a caller that does not count rows.
+func execute(ctx context.Context, p runner, query string, args ...any) error {
+	_, err := execOn(ctx, p, query, args...)
+	return err
+}

@@ -8,12 +8,9 @@ import (
 
 // Pause implements journal.PauseStore.
 func (s *Store) Pause(ctx context.Context, reason journal.PauseReason) error {
-	return s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `
+	return execute(ctx, s.across(forSecrets), `
 			INSERT INTO cluster_pause (reason) VALUES ($1)
 			ON CONFLICT (one) DO UPDATE SET reason = excluded.reason, since = excluded.since`, string(reason))
-		return err
-	})
 }
 
 // Paused implements journal.PauseStore.

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"time"
 
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/schema"
 )
@@ -228,10 +228,8 @@ func (m *migrator) patiently(ctx context.Context, what string, do func() error) 
 			return fmt.Errorf("postgres: %s: %w", what, err)
 		}
 		m.log.Info("schema migration is waiting for a table lock", "try", try)
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(migrationPause):
+		if err := ctxtime.Sleep(ctx, migrationPause); err != nil {
+			return err
 		}
 	}
 }

@@ -20,13 +20,10 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 	if ttl <= 0 {
 		return fmt.Errorf("%w: invalid TTL %s", ErrInvalid, ttl)
 	}
-	return s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `
+	return execute(ctx, s.bulk.of(tenant), `
 			INSERT INTO shelf (tenant, key, expires, value) VALUES ($1, $2, clock_timestamp() + $3::interval, $4)
 			ON CONFLICT (tenant, key) DO UPDATE SET expires = excluded.expires, value = excluded.value`,
-			tenant, key, ttl, blob(value))
-		return err
-	})
+		tenant, key, ttl, blob(value))
 }
 
 // GetEntry implements journal.TTLStore.
@@ -55,10 +52,7 @@ func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
-	return s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `DELETE FROM shelf WHERE tenant = $1 AND key = $2`, tenant, key)
-		return err
-	})
+	return execute(ctx, s.bulk.of(tenant), `DELETE FROM shelf WHERE tenant = $1 AND key = $2`, tenant, key)
 }
 
 // ClearEntries implements journal.TTLStore.

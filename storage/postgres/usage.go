@@ -215,12 +215,9 @@ func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 	if err := checkKeys("life", l.Life); err != nil {
 		return err
 	}
-	return s.across(forUsage).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES ($1, $2, $3, $4, $5)
+	return execute(ctx, s.across(forUsage), `INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES ($1, $2, $3, $4, $5)
 			ON CONFLICT (day, life) DO UPDATE SET up = excluded.up, searches = excluded.searches, relevance = excluded.relevance`,
-			int32(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
-		return err
-	})
+		int32(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
 }
 
 // Lives implements journal.UsageStore.

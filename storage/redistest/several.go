@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/porttest"
 )
 
@@ -82,10 +83,8 @@ func await(t testing.TB, what string, ok func(context.Context) bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
 	for !ok(ctx) {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
 			t.Fatalf("redistest: not in time: %s", what)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tink-crypto/tink-go/v2/keyset"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
 )
@@ -96,10 +97,8 @@ func (s *Store) Reencrypt(ctx context.Context, tenant, from string, limit time.D
 		if err := s.step(ctx, k, &p, &out); err != nil {
 			return out, err
 		}
-		select {
-		case <-time.After(restOfWork * time.Since(worked)):
-		case <-ctx.Done():
-			return out, ctx.Err()
+		if err := ctxtime.Sleep(ctx, restOfWork*time.Since(worked)); err != nil {
+			return out, err
 		}
 	}
 	return out, s.finish(ctx, tenant, p, &out)

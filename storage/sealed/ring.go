@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -258,12 +259,7 @@ func (r *ring) waitOut(ctx context.Context, tenant string) error {
 		r.ended[tenant] = since
 	}
 	r.mu.Unlock()
-	select {
-	case <-time.After(time.Duration(since + int64(r.cfg.Trust) - r.now())):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctxtime.Sleep(ctx, time.Duration(since+int64(r.cfg.Trust)-r.now()))
 }
 
 // pageOfChanges bounds one look at what has changed.

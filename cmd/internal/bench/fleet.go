@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/childproc"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/postgres"
 )
@@ -178,10 +179,8 @@ func (f *fleet) await(ctx context.Context, what string, ok func() (bool, error))
 		if done || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pollEvery) != nil {
 			return fmt.Errorf("waiting for %s: %w", what, ctx.Err())
-		case <-time.After(pollEvery):
 		}
 	}
 }

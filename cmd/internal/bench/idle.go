@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -110,10 +111,8 @@ func idleHeap(ctx context.Context) (uint64, error) {
 	deadline := time.Now().Add(maxSettle)
 	last := heap()
 	for calm := 0; calm < 3; {
-		select {
-		case <-time.After(trimAfter): // polling: the node does not tell when all are trimmed
-		case <-ctx.Done():
-			return 0, ctx.Err()
+		if err := ctxtime.Sleep(ctx, trimAfter); err != nil { // polling: the node does not tell when all are trimmed
+			return 0, err
 		}
 		now := heap()
 		if float64(now) > 0.998*float64(last) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -74,10 +75,8 @@ func (l *latencyRun) run(ctx context.Context, r *rig, docs int, perSecond float6
 	for i := range docs {
 		due = due.Add(time.Duration(random.ExpFloat64() / perSecond * float64(time.Second)))
 		text := d.document(i)
-		select {
-		case <-time.After(time.Until(due)):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := ctxtime.Sleep(ctx, time.Until(due)); err != nil {
+			return err
 		}
 		u := &upload{place: at[i%len(at)], start: due, number: i} // late senders count against the server
 		wg.Go(func() { l.send(ctx, r, u, text) })

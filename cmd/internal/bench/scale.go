@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -192,12 +194,7 @@ func (f *fleet) idle(ctx context.Context) (float64, error) {
 }
 
 func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d): // the length of a measurement
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctxtime.Sleep(ctx, d) // the length of a measurement
 }
 
 // limit sets the share of each process.

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"granary.dev/granary/internal/atomicfile"
 )
 
 const (
@@ -143,26 +145,10 @@ func (r request) write(files []file) ([]string, error) {
 	var names []string
 	for _, f := range files {
 		path := filepath.Join(r.dir, f.name)
-		if err := writeFile(path, f); err != nil {
+		if err := atomicfile.Write(path, f.data, f.mode); err != nil {
 			return nil, err
 		}
 		names = append(names, path)
 	}
 	return names, nil
-}
-
-func writeFile(path string, f file) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), "."+f.name+"-*") // readable by its owner only
-	if err != nil {
-		return err
-	}
-	_, err = tmp.Write(f.data)
-	err = errors.Join(err, tmp.Chmod(f.mode), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(tmp.Name()))
-	}
-	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -71,10 +72,5 @@ func profileCPU(ctx context.Context, w io.Writer, length time.Duration) error {
 		return err
 	}
 	defer pprof.StopCPUProfile()
-	select {
-	case <-time.After(length):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctxtime.Sleep(ctx, length)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/childproc"
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -97,9 +98,7 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 			pause = restartAfter
 		}
 		say("%s exited (%v); restarting in %v", n.name, err, pause)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pause) != nil {
 			return
 		}
 		pause = min(2*pause, restartMost)

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"granary.dev/granary/internal/atomicfile"
 )
 
 // Token is a credential. It does not print.
@@ -80,16 +82,5 @@ func (l Logins) Write(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".logins-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	_, err = tmp.Write(append(text, '\n'))
-	if err = errors.Join(err, tmp.Close()); err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp.Name()) // what matters is why it was not written
-	}
-	return err
+	return atomicfile.Write(path, append(text, '\n'), 0o600)
 }

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -72,7 +72,7 @@ file. Back up the key before you store data with it.`,
 			if _, err := os.Lstat(args[0]); !errors.Is(err, fs.ErrNotExist) {
 				return usagef("%s already exists and was not overwritten: data encrypted with it would become unreadable; to rotate the key, use granary master-key add", args[0])
 			}
-			if err := write(args[0], key); err != nil {
+			if err := atomicfile.Write(args[0], key, 0o600); err != nil {
 				return err
 			}
 			if err := name(cmd, key); err != nil {
@@ -172,7 +172,7 @@ func edit(change func(lines []string, at int) ([]string, error)) func(*cobra.Com
 			return err
 		}
 		out := sealed.Secret(strings.Join(lines, "\n") + "\n")
-		if err := write(args[0], out); err != nil {
+		if err := atomicfile.Write(args[0], out, 0o600); err != nil {
 			return err
 		}
 		return name(cmd, out)
@@ -202,23 +202,6 @@ func name(cmd *cobra.Command, text sealed.Secret) error {
 		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s  %s\n", id, what); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// write puts the file in place whole, readable by its owner only.
-func write(path string, data []byte) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".master-key-*") // 0600
-	if err != nil {
-		return err
-	}
-	_, err = tmp.Write(data)
-	err = errors.Join(err, tmp.Sync(), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(tmp.Name()))
 	}
 	return nil
 }

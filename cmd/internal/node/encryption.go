@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -151,16 +152,7 @@ func writeDurable(path string, data []byte) error {
 	if err := os.Rename(tmp, path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
-}
-
-// syncDir makes the names in a folder durable.
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // Store returns the node's store, which decrypts what it reads. Tests inspect it.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/service/operator"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/postgres"
 )
@@ -40,10 +41,8 @@ func (n *Node) followFormat() {
 	n.log.Info("rollback to the previous release is still possible, so new features are disabled; run granary cluster upgrade to see the rollback window")
 	n.beside("format", func(ctx context.Context) {
 		for n.writes() < kb.FormatNewest {
-			select {
-			case <-ctx.Done():
+			if ctxtime.Sleep(ctx, formatLook) != nil {
 				return
-			case <-time.After(formatLook):
 			}
 			if _, err := n.stepFormat(ctx, n.cfg.Cluster.RollbackWindow); err != nil && ctx.Err() == nil {
 				n.log.Debug("failed to read the database format", "error", err)
@@ -91,10 +90,8 @@ func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (operator.Cl
 		if older := o.n.older(); len(older) > 0 {
 			return operator.ClusterUpgrade{}, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
 		}
-		select {
-		case <-ctx.Done():
-			return operator.ClusterUpgrade{}, ctx.Err()
-		case <-time.After(time.Second):
+		if err := ctxtime.Sleep(ctx, time.Second); err != nil {
+			return operator.ClusterUpgrade{}, err
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -62,10 +63,8 @@ func (n *Node) openPause(ctx context.Context) error {
 
 func (n *Node) awaitResume(ctx context.Context) {
 	for n.pause.isPaused() {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pausePoll) != nil {
 			return
-		case <-time.After(pausePoll):
 		}
 		if err := n.pause.refresh(ctx); err != nil && ctx.Err() == nil {
 			n.log.Debug("failed to read whether the cluster is paused", "error", err)

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cmd/internal/doctor"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -69,10 +70,8 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 			return nil, err
 		}
 		n.log.Error("failed to rejoin the cluster; retrying", "error", err)
-		select {
-		case <-time.After(storeRetry):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := ctxtime.Sleep(ctx, storeRetry); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -109,9 +110,7 @@ func (n *Node) whenReached(ctx context.Context, do func() error) error {
 		if !told {
 			n.log.Warn("the database is unreachable; retrying", "error", err)
 		}
-		select {
-		case <-time.After(storeRetry):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, storeRetry) != nil {
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}

@@ -31,9 +31,7 @@ const storedFiles = 500
 func fileProto(f tenant.File) *v1.File {
 	out := &v1.File{Name: rpc.FilesPrefix + f.ID, DisplayName: f.Name, Purpose: f.Purpose, MediaType: f.MediaType, SizeBytes: f.Size, Sha256: f.SHA256,
 		CreateTime: timestamppb.New(f.Created), Creator: f.By}
-	if !f.ExpireAt.IsZero() {
-		out.ExpireTime = timestamppb.New(f.ExpireAt)
-	}
+	out.ExpireTime = rpc.Timestamp(f.ExpireAt)
 	return out
 }
 

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -88,7 +89,7 @@ func (w *watcher) run(ctx context.Context) error {
 			}
 			if time.Since(asked) < rpc.MinBackoff && len(result.GetEvents())+len(result.GetProgress()) == 0 && result.GetScannedRevision() == 0 {
 				// A grain that cannot wait must not make this a busy loop.
-				if err := rpc.Sleep(ctx, idle); err != nil {
+				if err := ctxtime.Sleep(ctx, idle); err != nil {
 					return err
 				}
 				idle = min(2*idle, rpc.MaxBackoff)
@@ -104,7 +105,7 @@ func (w *watcher) run(ctx context.Context) error {
 			if time.Since(failing) > rpc.RetryTimeout {
 				return err
 			}
-			if err := rpc.Sleep(ctx, rand.N(backoff)+backoff/2); err != nil {
+			if err := ctxtime.Sleep(ctx, rand.N(backoff)+backoff/2); err != nil {
 				return err
 			}
 			backoff = min(2*backoff, rpc.MaxBackoff)

@@ -123,9 +123,7 @@ func (s encryption) ReencryptTenant(ctx context.Context, req *v1.ReencryptTenant
 	}
 	out := &v1.ReencryptTenantResponse{SeenCount: r.Seen, SealedCount: r.Sealed, BrokenCount: r.Broken, Stage: r.Stage,
 		NextPageToken: rpc.PageToken(r.Next, "reencryption"), DestroyedCount: int32(r.Destroyed), Complete: r.Complete}
-	if !r.NotBefore.IsZero() {
-		out.NotBefore = timestamppb.New(r.NotBefore)
-	}
+	out.NotBefore = rpc.Timestamp(r.NotBefore)
 	return out, nil
 }
 

@@ -164,7 +164,7 @@ func (s operations) FinishUpgrade(ctx context.Context, req *v1.FinishUpgradeRequ
 	if err != nil {
 		return nil, err
 	}
-	out := &v1.FinishUpgradeResponse{Finished: u.Finished, FinishTime: timeOf(u.Ends)}
+	out := &v1.FinishUpgradeResponse{Finished: u.Finished, FinishTime: rpc.Timestamp(u.Ends)}
 	for _, name := range u.Older {
 		out.OlderNodes = append(out.OlderNodes, nodesPrefix+name)
 	}

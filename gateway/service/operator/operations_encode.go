@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/rpc"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -34,14 +33,14 @@ func encodeNode(n ClusterNode) *v1.Node {
 		State: nodeStates[n.State], Gossip: gossipStates[n.GossipState], Version: n.Version, Load: n.Load,
 		Healthy: len(n.Problems) == 0, Problems: n.Problems, Partitions: int32(n.Partitions),
 		Activations: n.Activations, PendingHandovers: n.PendingHandover,
-		LeaseAge: durationOf(n.LeaseAge), StartTime: timeOf(n.Started), Self: n.Self,
+		LeaseAge: durationOf(n.LeaseAge), StartTime: rpc.Timestamp(n.Started), Self: n.Self,
 	}
 }
 
 func encodeView(v ClusterView) *v1.ClusterView {
 	out := &v1.ClusterView{
 		Version: v.Version, Round: int32(v.Round), RoundCount: int32(v.Rounds),
-		Fingerprint: v.Fingerprint, CommitTime: timeOf(v.CommittedAt),
+		Fingerprint: v.Fingerprint, CommitTime: rpc.Timestamp(v.CommittedAt),
 	}
 	for _, m := range v.Members {
 		out.Members = append(out.Members, &v1.ViewMember{
@@ -58,14 +57,14 @@ func encodePlacement(p ClusterPlacement) *v1.Placement {
 	return &v1.Placement{
 		Partition: int32(p.Partition), PartitionCount: int32(p.Partitions),
 		Node: nodeName(p.Node), TableNode: nodeName(p.TableNode), Overridden: p.Overridden, Active: p.Active,
-		ViewVersion: p.View, SinceVersion: p.Since, SinceTime: timeOf(p.SinceTime), Holder: p.Holder, Epoch: p.Epoch,
+		ViewVersion: p.View, SinceVersion: p.Since, SinceTime: rpc.Timestamp(p.SinceTime), Holder: p.Holder, Epoch: p.Epoch,
 	}
 }
 
 func encodeActivation(a ClusterActivation) *v1.Activation {
 	return &v1.Activation{
 		Node: nodesPrefix + a.Node, Kind: a.Kind, Tenant: rpc.TenantsPrefix + a.Tenant, Id: a.ID,
-		StartTime: timeOf(a.Since), Idle: durationpb.New(a.Idle),
+		StartTime: rpc.Timestamp(a.Since), Idle: durationpb.New(a.Idle),
 		Queued: int32(a.Queued), Pending: int32(a.Pending), Served: a.Served, Stopping: a.Stopping,
 	}
 }
@@ -88,8 +87,8 @@ func encodeHealth(h ClusterHealth) *v1.ClusterHealth {
 			state = v1.BreakerState_BREAKER_STATE_HALF_OPEN
 		}
 		out.Breakers = append(out.Breakers, &v1.Breaker{
-			Node: nodeName(b.Node), Service: b.Service, Operation: b.Operation, State: state, SinceTime: timeOf(b.Since),
-			NextTryTime: timeOf(b.RetryAt), LastFailure: b.Failure, LastFailureTime: timeOf(b.Failed),
+			Node: nodeName(b.Node), Service: b.Service, Operation: b.Operation, State: state, SinceTime: rpc.Timestamp(b.Since),
+			NextTryTime: rpc.Timestamp(b.RetryAt), LastFailure: b.Failure, LastFailureTime: rpc.Timestamp(b.Failed),
 		})
 	}
 	return out
@@ -112,7 +111,7 @@ func encodeScore(s *PlacementScore) *v1.PlacementScore {
 func encodeDeadLetter(d ClusterDeadLetter) *v1.DeadLetter {
 	return &v1.DeadLetter{
 		Tenant: rpc.TenantsPrefix + d.Tenant, Document: rpc.KnowledgeBasesPrefix + d.KnowledgeBase + rpc.DocumentsInfix + d.Document,
-		DisplayName: d.DisplayName, Reason: d.Reason, Time: timeOf(d.Since),
+		DisplayName: d.DisplayName, Reason: d.Reason, Time: rpc.Timestamp(d.Since),
 	}
 }
 
@@ -122,14 +121,6 @@ func nodeName(name string) string {
 		return ""
 	}
 	return nodesPrefix + name
-}
-
-// timeOf leaves a time out that is not known.
-func timeOf(t time.Time) *timestamppb.Timestamp {
-	if t.IsZero() {
-		return nil
-	}
-	return timestamppb.New(t)
 }
 
 // durationOf leaves a duration out that is not known.

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -132,7 +133,7 @@ func (s tenantAdmin) DeleteTenant(ctx context.Context, req *v1.DeleteTenantReque
 	if err != nil {
 		return nil, err
 	}
-	if err := rpc.Sleep(ctx, caller.AccessTTL); err != nil {
+	if err := ctxtime.Sleep(ctx, caller.AccessTTL); err != nil {
 		return nil, err
 	}
 	return &v1.DeleteTenantResponse{Tenant: t}, nil

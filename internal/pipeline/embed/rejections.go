@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -169,10 +170,8 @@ func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]
 			t.r.limits.recordRateLimited(len(texts), time.Now())
 			return nil, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := ctxtime.Sleep(ctx, pause); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/breaker"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -104,9 +105,7 @@ func (w *Watch) recordOutage(err error, backoff time.Duration) time.Duration {
 // probeLoop probes until the service recovers.
 func (w *Watch) probeLoop(ctx context.Context, pause time.Duration) {
 	for backoff := firstProbeDelay; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pause) != nil {
 			return
 		}
 		err := w.probe(ctx)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
 )
@@ -117,14 +118,7 @@ func (h *host) wait(ctx context.Context, delay time.Duration) error {
 	if !at.After(now) {
 		return ctx.Err()
 	}
-	t := time.NewTimer(at.Sub(now))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctxtime.Sleep(ctx, at.Sub(now))
 }
 
 // pause delays further requests to the host.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -119,7 +120,7 @@ func (e Env) withDefaults() Env {
 		e.ReadHidden = func(context.Context) (string, error) { return "", errors.New("no terminal is available") }
 	}
 	if e.Sleep == nil {
-		e.Sleep = Sleep
+		e.Sleep = ctxtime.Sleep
 	}
 	return e
 }
@@ -145,17 +146,5 @@ func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error
 	case <-ctx.Done():
 		var zero T
 		return zero, ctx.Err()
-	}
-}
-
-// Sleep waits for d or for the end of ctx.
-func Sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -19,7 +20,7 @@ func TestASilentStreamIsResumed(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		events := &silentEvents{cancel: cancel}
 		f := &EventFollower{
-			Session:   &Session{events: granaryv1connect.NewEventServiceClient(connect.NewClient(events)), Transport: newTransport(""), Sleep: Sleep},
+			Session:   &Session{events: granaryv1connect.NewEventServiceClient(connect.NewClient(events)), Transport: newTransport(""), Sleep: ctxtime.Sleep},
 			Request:   &granaryv1.WatchEventsRequest{ResumeToken: "t"},
 			Heartbeat: watchHeartbeat,
 			Handle:    func(*granaryv1.WatchEventsResponse) error { return nil },

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -45,7 +46,7 @@ func awaitFinalVectors(ctx context.Context, s *cmdutil.Session, out *output.Prin
 			out.Notef("%s", text)
 			told = text
 		}
-		if err := cmdutil.Sleep(ctx, pause); err != nil {
+		if err := ctxtime.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}

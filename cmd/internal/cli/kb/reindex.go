@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -124,7 +125,7 @@ func awaitRebuild(ctx context.Context, s *cmdutil.Session, out *output.Printer, 
 			out.Notef("%s", now)
 			told = now
 		}
-		if err := cmdutil.Sleep(ctx, pause); err != nil {
+		if err := ctxtime.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
 		res, err := cmdutil.Call(ctx, s, s.KBs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: k.GetName()})

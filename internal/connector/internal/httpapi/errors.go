@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/connector"
+	"granary.dev/granary/internal/ctxtime"
 )
 
 // Status is the cause of an error that a response's status gave.
@@ -114,7 +115,7 @@ type permanent struct{ error }
 func Retry(ctx context.Context, cfg connector.Config, try func() error) error {
 	sleep := cfg.Sleep
 	if sleep == nil {
-		sleep = sleepOnTimer
+		sleep = ctxtime.Sleep
 	}
 	var waited time.Duration
 	for attempt := 1; ; attempt++ {
@@ -142,13 +143,4 @@ func retryDelay(err error, attempt int) (time.Duration, bool) {
 		return max(100*time.Millisecond<<attempt, e.RetryAfter), attempt < attempts
 	}
 	return 0, false
-}
-
-func sleepOnTimer(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

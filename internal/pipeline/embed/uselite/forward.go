@@ -2,7 +2,6 @@ package uselite
 
 import (
 	"fmt"
-	"math"
 
 	"granary.dev/granary/internal/pipeline/embed/attention"
 	"granary.dev/granary/internal/pipeline/embed/gemm"
@@ -122,7 +121,7 @@ func (m *Model) layer(ws *Workspace, l *packedLayer, in []float32, batch [][]int
 	normalise(ws.normed, ws.residual, rows, l.ffnNorm)
 	spread(ws.wide, rows, l.expand.bias)
 	m.kernel.MultiplyAdd(rows, ws.normed, Dims, l.expand.Panels, ws.wide, ffnWidth)
-	relu(ws.wide[:rows*ffnWidth])
+	gemm.Relu(ws.wide[:rows*ffnWidth])
 	addBias(ws.residual, rows, l.contract.bias)
 	m.kernel.MultiplyAdd(rows, ws.wide, ffnWidth, l.contract.Panels, ws.residual, Dims)
 }
@@ -154,21 +153,7 @@ func (m *Model) pool(ws *Workspace, batch [][]int) [][]float32 {
 	out := make([][]float32, len(batch))
 	for i := range out {
 		out[i] = values[i*Dims : (i+1)*Dims : (i+1)*Dims]
-		unitTanh(out[i], ws.headOut[i*Dims:])
+		gemm.UnitTanh(out[i], ws.headOut[i*Dims:])
 	}
 	return out
-}
-
-// unitTanh writes tanh(src), scaled to unit length, to dst.
-func unitTanh(dst, src []float32) {
-	sum := 0.0
-	for i := range dst {
-		t := math.Tanh(float64(src[i]))
-		dst[i] = float32(t)
-		sum += t * t
-	}
-	inverse := float32(1 / math.Sqrt(max(sum, 1e-12)))
-	for i := range dst {
-		dst[i] *= inverse
-	}
 }

@@ -63,9 +63,3 @@ func addBias(dst []float32, rows int, bias []float32) {
 		}
 	}
 }
-
-func relu(values []float32) {
-	for i, v := range values {
-		values[i] = max(v, 0)
-	}
-}

@@ -209,12 +209,12 @@ func (m *Model) finish(ws *Workspace, sums []float32, windows int) [][]float32 {
 	y0, y1 := ws.layer(2, rows*hiddenWidth), ws.layer(3, rows*hiddenWidth)
 	y2, y3 := ws.layer(4, rows*Dims), ws.layer(5, rows*Dims)
 	add(y0, sums, h.d0)
-	rectify(y0)
+	gemm.Relu(y0)
 	add(y1, y0, h.d1)
 	add(y1, sums, h.p1)
-	rectify(y1)
+	gemm.Relu(y1)
 	add(y2, y1, h.d2)
-	rectify(y2)
+	gemm.Relu(y2)
 	add(y3, y2, h.d3)
 	add(y3, y1, h.p3)
 
@@ -222,7 +222,7 @@ func (m *Model) finish(ws *Workspace, sums []float32, windows int) [][]float32 {
 	out := make([][]float32, windows)
 	for i := range out {
 		out[i] = values[i*Dims : (i+1)*Dims : (i+1)*Dims]
-		unitTanh(out[i], y3[i*Dims:])
+		gemm.UnitTanh(out[i], y3[i*Dims:])
 	}
 	return out
 }

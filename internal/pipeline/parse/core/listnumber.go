@@ -47,7 +47,7 @@ func ListNumeral(n int, format string) string {
 	case "lowerRoman":
 		return strings.ToLower(RomanNumeral(n))
 	case "ordinal":
-		return englishOrdinal(n)
+		return EnglishOrdinal(n)
 	case "chineseCounting", "chineseCountingThousand", "japaneseCounting", "taiwaneseCounting", "taiwaneseCountingThousand":
 		return hanNumeral(n)
 	}
@@ -92,7 +92,8 @@ func RomanNumeral(n int) string {
 	return out.String()
 }
 
-func englishOrdinal(n int) string {
+// EnglishOrdinal returns "1st", "2nd" and so on.
+func EnglishOrdinal(n int) string {
 	suffix := "th"
 	if n%100/10 != 1 && n%10 >= 1 && n%10 <= 3 {
 		suffix = []string{"st", "nd", "rd"}[n%10-1]

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // recurrenceInWords writes a recurrence rule, such as "every 2 weeks on Monday, 10 times". A rule
@@ -82,9 +84,5 @@ func ordinal(number string) string {
 	case n < 0:
 		return ordinal(number[1:]) + " to last"
 	}
-	suffix := "th"
-	if n%10 >= 1 && n%10 <= 3 && n%100/10 != 1 {
-		suffix = []string{"st", "nd", "rd"}[n%10-1]
-	}
-	return strconv.FormatInt(n, 10) + suffix
+	return core.EnglishOrdinal(int(n))
 }
