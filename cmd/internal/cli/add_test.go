@@ -228,6 +228,9 @@ func TestAddSaysWhichPagesAreAsTheyWere_K1(t *testing.T) {
 	same.GetEvent().Type = "document.unchanged"
 	f := &fake{
 		answer: func(req proto.Message) (proto.Message, error) {
+			if _, ok := req.(*granaryv1.GetKnowledgeBaseRequest); ok {
+				return &granaryv1.GetKnowledgeBaseResponse{}, nil
+			}
 			url := req.(*granaryv1.CreateDocumentRequest).GetUrl()
 			return &granaryv1.CreateDocumentResponse{Document: &granaryv1.Document{
 				Name: "knowledgeBases/handbook/documents" + url[strings.LastIndexByte(url, '/'):], Version: 2, State: queued,

@@ -477,7 +477,7 @@ func TestDocListSendsStates(t *testing.T) {
 // Deleting several documents goes on after one that fails.
 func TestDocDeleteGoesOnAfterAFailure(t *testing.T) {
 	f := &fake{answer: func(req proto.Message) (proto.Message, error) {
-		if strings.HasSuffix(req.(interface{ GetName() string }).GetName(), "/a") {
+		if r, ok := req.(interface{ GetName() string }); ok && strings.HasSuffix(r.GetName(), "/a") {
 			return nil, rpcError(t, connect.CodeNotFound, "DOCUMENT_NOT_FOUND", "no such document", 0)
 		}
 		return script(req)

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/login"
@@ -180,7 +179,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 func TestAnAnswerThatTakesTooLongIsATimeout(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
-	f := &fake{answer: func(proto.Message) (proto.Message, error) { <-release; return nil, nil }}
+	f := &fake{answer: func(proto.Message) (proto.Message, error) { <-release; return nil, context.Canceled }}
 	r := granary(t, f.serve(t, false), world{}, "kb", "list", "--timeout", "50ms")
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: DEADLINE_EXCEEDED: no response within 50ms", "--timeout")
@@ -190,7 +189,7 @@ func TestInterruptIsShortlySaid(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	release := make(chan struct{}) // an answer could overtake the interrupt
 	defer close(release)
-	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-release; return &emptypb.Empty{}, nil }}
+	f := &fake{answer: func(proto.Message) (proto.Message, error) { cancel(); <-release; return nil, context.Canceled }}
 	r := granary(t, f.serve(t, false), world{ctx: ctx}, "kb", "delete", "a", "--yes")
 	wantCode(t, r, cmdutil.ExitFailed)
 	if r.stderr != "granary: interrupted\n" {

@@ -228,6 +228,9 @@ func TestAddWaitReadsWhatItMissed(t *testing.T) {
 			return accept(nil)(s, d)
 		},
 		answer: func(req proto.Message) (proto.Message, error) {
+			if _, ok := req.(*granaryv1.GetKnowledgeBaseRequest); ok {
+				return &granaryv1.GetKnowledgeBaseResponse{}, nil
+			}
 			defer close(read)
 			return &granaryv1.GetDocumentResponse{Document: &granaryv1.Document{Name: req.(*granaryv1.GetDocumentRequest).GetName(), Version: 1, State: ready}}, nil
 		},
