@@ -76,10 +76,10 @@ func ParseSigner(text []byte) (*Signer, error) {
 			return nil, fmt.Errorf("%w: unexpected block %q", ErrKey, block.Type)
 		}
 	}
-	public, ok := s.key.Public().(ed25519.PublicKey)
-	if len(s.key) == 0 || !ok {
+	if s.key == nil {
 		return nil, fmt.Errorf("%w: no private key found", ErrKey)
 	}
+	public := s.key.Public().(ed25519.PublicKey)
 	s.public[keyID(public)] = public
 	return s, nil
 }

@@ -251,6 +251,9 @@ func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
 		// A signer with a new key still vouches for what the earlier one signed.
 		public, err := w.signer.Public().PEM()
 		check(w, err)
+		if _, err := trail.ParseSigner(public); !errors.Is(err, trail.ErrKey) {
+			w.Fatalf("a file without a private key: %v", err)
+		}
 		both, err := trail.ParseSigner(append(text, public...))
 		check(w, err)
 		w.signer, w.maker.Signer = both, both
