@@ -35,7 +35,7 @@ func Command(env cmdutil.Env) *cobra.Command {
 		Short: "Download and manage local embedding and reranking models",
 		Long: `Granary runs BERT, XLM-RoBERTa and ModernBERT models from the Hugging Face hub in its own process.
 These commands manage the model cache of this machine, and need no server. The server reads the
-cache when it starts, and never downloads a model.
+cache when it starts, and downloads only with --pull-model.
 
 The cache is granary/models in your cache folder, such as ~/.cache. Set GRANARY_MODELS_DIR to use
 another folder.`,

@@ -22,7 +22,7 @@ import (
 func NewCmd(a *cmdutil.App) *cobra.Command {
 	cmd := a.WithClientFlags(cmdutil.Group(&cobra.Command{
 		Use:   "connector",
-		Short: "Sync buckets, drives, wikis and other sources",
+		Short: "Sync buckets, drives, wikis and other external systems",
 		Long: `A connector runs on the server. Each run adds new and changed items, updates their permissions, and
 deletes the documents of removed items. "granary connector types" lists the types and their settings.`,
 		Example: `  granary connector create handbook files --type webdav --url https://dav.example.com/docs/ --every 1h
@@ -87,7 +87,7 @@ func newCreateCmd(a *cmdutil.App, group *cobra.Command) *cobra.Command {
 		Example: "  granary connector create handbook files --type webdav --url https://dav.example.com/docs/ --username sync --password-file secret.txt",
 		Args:    cmdutil.ExactArgs("KB", "ID"),
 	}
-	typ := cmd.Flags().String("type", "", "the type of the source, such as webdav (required)")
+	typ := cmd.Flags().String("type", "", "the connector type, such as webdav (required)")
 	f := newConnectorFlags(group, cmd, a.Env.Stdin)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		c, _, err := f.connector()

@@ -39,7 +39,7 @@ func newConnectorFlags(group, cmd *cobra.Command, stdin io.Reader) *connectorFla
 	flags.StringArrayVar(&f.exclude, "exclude", nil, "skip paths that match this `pattern`; repeatable")
 	flags.StringVar(&f.every, "every", "", "run at this interval, such as 30m or 1d; 0 disables the schedule")
 	flags.BoolVar(&f.paused, "paused", false, "pause scheduled runs; --paused=false resumes them")
-	flags.Int32Var(&f.rate, "rate-limit", 0, "maximum requests per minute to the source; 0 means no limit")
+	flags.Int32Var(&f.rate, "rate-limit", 0, "maximum requests per minute to the external system; 0 means no limit")
 	flags.BoolVar(&f.skipCheck, "skip-check", false, "store the settings without testing the connection")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "store nothing, and show what a run with these settings would do")
 	flags.StringArrayVar(&f.set, "set", nil, "a setting as `key=value`, for types that only the server knows; repeatable")

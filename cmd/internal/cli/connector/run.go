@@ -17,7 +17,7 @@ func newRunCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run KB CONNECTOR",
 		Short: "Sync a connector now",
-		Long: `Lists the source, and fetches what is new or changed. If the run would delete more than half of the
+		Long: `Lists the external system, and fetches what is new or changed. If the run would delete more than half of the
 connector's documents, it keeps them until you confirm with --force.`,
 		Example: `  granary connector run handbook files --dry-run
   granary connector run handbook files --wait`,
@@ -25,7 +25,7 @@ connector's documents, it keeps them until you confirm with --force.`,
 	}
 	req := &granaryv1.RunConnectorRequest{}
 	cmd.Flags().BoolVar(&req.Force, "force", false, "allow deleting most of the connector's documents")
-	cmd.Flags().BoolVar(&req.Incremental, "incremental", false, "list only the changes since the previous run, if the source can tell them")
+	cmd.Flags().BoolVar(&req.Incremental, "incremental", false, "list only the changes since the previous run, if the external system can tell them")
 	wait := cmd.Flags().Bool("wait", false, "wait until the run has ended and its documents are processed")
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what the run would do, without changing anything")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {

@@ -173,7 +173,7 @@ func newCancelCmd(a *cmdutil.App) *cobra.Command {
 func newReprocessCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reprocess KB DOC",
-		Short: "Reprocess a document from its stored source",
+		Short: "Reprocess a document from its source file",
 		Long: `Processes the document again with the current settings, as a new version. The existing version stays
 searchable until the new one is ready.`,
 		Example: "  granary doc reprocess handbook leave.md-1f3870be\n  granary doc reprocess handbook leave.md-1f3870be --target-words 80",
@@ -285,7 +285,7 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set-access KB DOC",
 		Short: "Replace or remove the access rule of a document",
-		Long:  `The change applies immediately, also to previous versions. The document is not reprocessed.`,
+		Long:  `The change applies immediately, a narrower rule also to previous versions. The document is not reprocessed.`,
 		Example: `  granary doc set-access handbook salaries.md --allow group:hr --deny user:u42
   granary doc set-access handbook salaries.md --none`,
 		Args: cmdutil.ExactArgs("KB", "DOC"),

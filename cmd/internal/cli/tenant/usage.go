@@ -24,7 +24,7 @@ apply to fixed UTC windows. A tenant that stays below a rate limit accumulates b
 REMAINING includes. Capacity that a node has reserved but not used counts as neither used nor
 remaining.
 
---recount recomputes usage from the journals and stored sources, and compares it with the counters.
+--recount recomputes usage from the journals and source files, and compares it with the counters.
 The drift is 0 when no work is in progress.
 
 Operators can pass --tenant to see any tenant, or --recount --all to see every tenant's storage and

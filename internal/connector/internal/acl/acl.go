@@ -12,7 +12,7 @@ import (
 // Setting declares the setting "permissions".
 func Setting() connector.Setting {
 	return connector.Setting{Name: "permissions", Title: "Permissions", Default: "sync", Choices: []string{"sync", "ignore"},
-		Help: "With sync, people find only what they may read in the source. With ignore, every viewer of the knowledge base finds everything."}
+		Help: "With sync, people find only what they may read in the external system. With ignore, every viewer of the knowledge base finds everything."}
 }
 
 // IsSynced reports whether the setting asks for permissions.
@@ -88,7 +88,7 @@ type List struct {
 func (l *List) Add(principal string) {
 	if principal == "" {
 		l.unmapped++
-		l.warning = "some readers have no email address or known group in the source, and cannot find the document"
+		l.warning = "some readers have no email address or known group in the external system, and cannot find the document"
 		return
 	}
 	l.principals = append(l.principals, principal)
