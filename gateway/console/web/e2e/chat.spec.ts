@@ -96,7 +96,7 @@ test("L3 J1: the console's chat streams, opens a citation beside it, and sends t
   await expect(log).not.toContainText("which pays");
   release();
   await expect(log).toContainText(markup);
-  await button(page, "Source 1: finance.md").click();
+  await button(page, "Citation 1: finance.md").click();
   await expect(page.getByRole("complementary").locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
   await expect(page.getByRole("complementary").getByRole("cell", { name: "Zürich" })).toBeVisible();
   await looksRight(page, "chat");
@@ -193,7 +193,7 @@ isolatedTest(
       expect(new Set(links)).toEqual(new Set(["https://wiki.example.com/booking"]));
       await looksRight(page, "widget-chat");
 
-      const citation = page.getByRole("button", { name: "Source 1" });
+      const citation = page.getByRole("button", { name: "Citation 1" });
       await citation.press("Enter");
       const viewer = page.getByRole("dialog");
       await expect(viewer.locator("mark").filter({ hasText: limits.finance })).toBeInViewport();

@@ -91,7 +91,7 @@ isolatedTest(
     await keyboard.press("ArrowUp");
     await keyboard.press("Enter");
     const log = page.getByRole("log");
-    await expect(log.getByRole("link", { name: "Source 1" })).toHaveAttribute("href", `${home}/security#s-2`);
+    await expect(log.getByRole("link", { name: "Citation 1" })).toHaveAttribute("href", `${home}/security#s-2`);
     await button(log, "Copy the answer").press("Enter");
     await expect(button(log, "Copied")).toBeVisible();
     expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, looksRight, Server, test } from "./harness";
 
-test("K6: a source is tested, added, synced and deleted, and its failed items are shown", async ({ page, open }) => {
+test("K6: a connector is tested, added, synced and deleted, and its failed items are shown", async ({ page, open }) => {
   const site = createServer(({ url = "", headers }, answer) => {
     const pages: Record<string, string> = {
       "/sitemap.txt": `http://${headers.host}/soup\nhttp://${headers.host}/broken\n`,
@@ -20,7 +20,7 @@ test("K6: a source is tested, added, synced and deleted, and its failed items ar
     const tenant = (await server.start()).caller("team");
     await tenant.kb("notes");
     await open("/kbs/notes/sources", { tenant });
-    await button("New source").click();
+    await button("New connector").click();
     await page.getByRole("textbox", { name: "ID" }).fill("canteen");
     await page.getByRole("textbox", { name: "URL" }).fill(`http://127.0.0.1:${port}/sitemap.txt`);
     await button("Test connection").click();
@@ -29,7 +29,7 @@ test("K6: a source is tested, added, synced and deleted, and its failed items ar
     await button("Test connection").click();
     await expect(page.getByText("The connection works.")).toBeVisible();
     await looksRight(page, "sources-form");
-    await button("Add source").click();
+    await button("Add connector").click();
     await expect(page.getByRole("table", { name: "Failed items" })).toContainText("/broken");
     await expect(page.getByRole("table", { name: "Runs" })).toContainText("1 new");
 
@@ -42,8 +42,8 @@ test("K6: a source is tested, added, synced and deleted, and its failed items ar
     await looksRight(page, "sources");
 
     await button("Delete: canteen").click();
-    await button("Delete source").click();
-    await expect(page.getByText("No sources")).toBeVisible();
+    await button("Delete connector").click();
+    await expect(page.getByText("No connectors")).toBeVisible();
   } finally {
     await server.remove();
     site.close();

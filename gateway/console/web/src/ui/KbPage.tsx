@@ -10,7 +10,7 @@ import { TabLinks } from "./TabLinks";
 
 const tabs = {
   documents: "Documents",
-  sources: "Sources",
+  sources: "Connectors",
   search: "Search",
   chat: "Chat",
   quality: "Quality",

@@ -28,7 +28,7 @@ export function Making({ found: { explain, applied, revision } }: { found: Searc
             body: explain.steps.map((step) => [step.name, took(step.took), step.detail]),
           }}
         />
-        <Table fz="xs" layout="fixed" data={{ head: ["Setting", "Value", "Source"], body: settings(applied) }} />
+        <Table fz="xs" layout="fixed" data={{ head: ["Setting", "Value", "Set by"], body: settings(applied) }} />
       </>
     )
   );

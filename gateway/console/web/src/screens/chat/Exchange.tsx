@@ -42,7 +42,7 @@ export function Exchange({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
         caveatOf(turn) && <Text c="dimmed">{caveatOf(turn)}</Text>
       )}
       <Problem error={turn.error} retry={onRetry} />
-      {sources.length > 0 && <Sources hits={sources} title={cited.length ? "Sources" : "Closest passages"} />}
+      {sources.length > 0 && <Sources hits={sources} title={cited.length ? "Citations" : "Closest passages"} />}
       {end && end.outcome !== AnswerOutcome.COURTESY && (
         <Group gap="xs">
           {statements.length > 0 && (
@@ -94,7 +94,7 @@ function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): 
     function cite(position: number, number: number): Node {
       const hit = hits[position - 1] as Hit;
       if (!hit.document) return element("span", { className: "citation", title: nameOf(hit) }, String(number));
-      const ariaLabel = `Source ${number}: ${nameOf(hit)}`;
+      const ariaLabel = `Citation ${number}: ${nameOf(hit)}`;
       const onclick = (): void => go(citationOf(hit));
       return element("button", { className: "citation", ariaLabel, title: nameOf(hit), onclick }, String(number));
     }

@@ -50,10 +50,10 @@ export function DeleteDialog({ document, mayExclude, onClose }: Props): ReactNod
       </Text>
       {document.archive && <Text size="sm">It comes back if its archive changes and still has the file.</Text>}
       {document.connector && (
-        <Text size="sm">The next run of {idOf(document.connector)} adds it again, unless that source excludes it.</Text>
+        <Text size="sm">The next run of {idOf(document.connector)} adds it again, unless you exclude it.</Text>
       )}
       {document.connector && !document.site && mayExclude && (
-        <Checkbox name="exclude" label="Also exclude it from its source" />
+        <Checkbox name="exclude" label="Also exclude it from its connector" />
       )}
     </Dialog>
   );

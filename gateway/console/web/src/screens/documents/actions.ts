@@ -45,7 +45,7 @@ export const actions: Action[] = [
     id: "delete",
     value: DocumentAction.DELETE,
     label: "Delete",
-    about: "Sources, text and vectors are erased. This cannot be undone.",
+    about: "Source files, text and vectors are erased. This cannot be undone.",
     done: "deleted",
     danger: true,
   },

@@ -68,8 +68,8 @@ export function SourceForm({ parent, types, stored }: Props): ReactNode {
   }
   return (
     <Dialog
-      title={stored ? `Edit ${idOf(stored.name)}` : "New source"}
-      action={stored ? "Save" : "Add source"}
+      title={stored ? `Edit ${idOf(stored.name)}` : "New connector"}
+      action={stored ? "Save" : "Add connector"}
       change={stored ? update : create}
       onSubmit={submit}
       onClose={close}

@@ -44,7 +44,7 @@ function SourceName({ connector: { name, type } }: { connector: Connector }): Re
 }
 
 const columns: Columns<Connector> = {
-  Source: (connector) => <SourceName connector={connector} />,
+  Connector: (connector) => <SourceName connector={connector} />,
   Documents: ({ documentCounts, permissionsSyncTime }) => (
     <>
       {count(Object.values(documentCounts).reduce((sum, n) => sum + n, 0n))}
@@ -107,21 +107,21 @@ function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
   return (
     <Stack>
       <Section
-        title="Sources"
+        title="Connectors"
         about="Connectors add, update and delete documents to match a bucket, a drive, a wiki or a website."
-        actions={admin && <Button onClick={() => open("new")}>New source</Button>}
+        actions={admin && <Button onClick={() => open("new")}>New connector</Button>}
       >
         <Problem error={run.error} />
         <Loaded of={list}>
           {({ connectors }) => (
             <Records
-              label="Sources"
+              label="Connectors"
               rows={connectors}
               keyOf={({ name }) => name}
               columns={columns}
               actions={editor && actions}
             >
-              <Empty title="No sources">An admin can connect a source to keep this knowledge base up to date.</Empty>
+              <Empty title="No connectors">An admin can add a connector to keep this knowledge base up to date.</Empty>
             </Records>
           )}
         </Loaded>
@@ -140,8 +140,8 @@ function Delete({ name }: { name: string }): ReactNode {
   return (
     <CallDialog
       title={`Delete ${idOf(name)}?`}
-      says="Syncing stops. Documents that you keep no longer follow the source or its permissions."
-      action="Delete source"
+      says="Syncing stops. Documents that you keep no longer follow the external system or its permissions."
+      action="Delete connector"
       danger
       method={deleteConnector}
       request={(form) => ({ name, deleteDocuments: form.has("documents") })}
@@ -156,7 +156,7 @@ function Force({ connector: { name } }: { connector: Connector }): ReactNode {
   return (
     <CallDialog
       title={`Delete most documents of ${idOf(name)}?`}
-      says="A new run deletes every document whose item the source no longer lists. This cannot be undone."
+      says="A new run deletes every document whose item the external system no longer lists. This cannot be undone."
       action="Sync and delete"
       danger
       method={runConnector}
