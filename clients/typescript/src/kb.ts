@@ -88,7 +88,7 @@ export class KnowledgeBase {
         }
       }
     };
-    await Promise.all(Array.from({ length: options.atOnce ?? 4 }, work));
+    await Promise.all(Array.from({ length: options.concurrency ?? options.atOnce ?? 4 }, work));
     if (options.wait) {
       await this.processed(new Waiting([...added.values()], failures), begin);
       await this.processed(new Waiting(await this.membersOf([...added.values()]), failures), begin);

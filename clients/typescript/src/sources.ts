@@ -28,11 +28,24 @@ export interface AddOptions extends AccessOptions {
   /** When the documents expire and are erased. */
   expires?: Date;
   /** The upload concurrency. Default: 4. */
+  concurrency?: number;
+  /** @deprecated Use concurrency. */
   atOnce?: number;
 }
 
 /** The keys of AddOptions. */
-export const addKeys = [...accessKeys, "wait", "name", "id", "mediaType", "metadata", "date", "expires", "atOnce"];
+export const addKeys = [
+  ...accessKeys,
+  "wait",
+  "name",
+  "id",
+  "mediaType",
+  "metadata",
+  "date",
+  "expires",
+  "concurrency",
+  "atOnce",
+];
 
 /** A document to add. */
 export interface Item {

@@ -11,8 +11,8 @@ import anyio
 T = TypeVar("T")
 
 
-async def each(things: Iterable[T], do: Callable[[T], Awaitable[bool]], at_once: int) -> None:
-    """Calls ``do`` for each item, ``at_once`` at a time, and stops when it returns False."""
+async def each(things: Iterable[T], do: Callable[[T], Awaitable[bool]], concurrency: int) -> None:
+    """Calls ``do`` for each item, ``concurrency`` at a time, and stops when it returns False."""
     left = deque(things)
 
     async def work() -> None:
@@ -21,5 +21,5 @@ async def each(things: Iterable[T], do: Callable[[T], Awaitable[bool]], at_once:
                 left.clear()
 
     async with anyio.create_task_group() as group:
-        for _ in range(min(at_once, len(left))):
+        for _ in range(min(concurrency, len(left))):
             group.start_soon(work)

@@ -45,13 +45,14 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncRecords):
         allow: Sequence[str] | None = None,
         deny: Sequence[str] = (),
         access: v1.AccessRule | None = None,
-        at_once: int = 4,
+        concurrency: int = 4,
+        at_once: int | None = None,  # the former name of concurrency
     ) -> list[Added]:
         """Adds files, folders, URLs and bytes.
 
         A document is identified by its file or URL: a changed file creates a new version, and an
         unchanged one is not processed again. Hidden and non-text files in folders are skipped.
-        ``name`` sets the display name of a single source. ``at_once`` is the upload concurrency.
+        ``name`` sets the display name of a single source. ``concurrency`` limits parallel uploads.
         ``date`` is the documents' own date, for ranking by recency.
         ``allow`` and ``deny`` take principals such as ``user:u17`` and ``group:ops``. Use ``access``
         instead for a named rule or several allow lists.
@@ -81,7 +82,7 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncRecords):
                 failures[item.source] = error
             return True
 
-        await each(what, one, at_once)
+        await each(what, one, concurrency if at_once is None else at_once)
         if fatal:
             raise fatal[0]
         if wait:

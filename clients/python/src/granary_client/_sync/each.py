@@ -10,8 +10,8 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def each(things: Iterable[T], do: Callable[[T], bool], at_once: int) -> None:
-    """Calls ``do`` for each item, ``at_once`` at a time, and stops when it returns False."""
+def each(things: Iterable[T], do: Callable[[T], bool], concurrency: int) -> None:
+    """Calls ``do`` for each item, ``concurrency`` at a time, and stops when it returns False."""
     left = deque(things)
 
     def work() -> None:
@@ -23,9 +23,9 @@ def each(things: Iterable[T], do: Callable[[T], bool], at_once: int) -> None:
             if not do(thing):
                 left.clear()
 
-    with ThreadPoolExecutor(max(1, min(at_once, len(left)))) as pool:
+    with ThreadPoolExecutor(max(1, min(concurrency, len(left)))) as pool:
         try:
-            for done in [pool.submit(work) for _ in range(at_once)]:
+            for done in [pool.submit(work) for _ in range(concurrency)]:
                 done.result()
         finally:
             left.clear()  # so that ^C waits for what is under way only
