@@ -1,0 +1,113 @@
+package docs
+
+import (
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// readAll returns the files with a suffix at or below a path of the repository, by name.
+func readAll(t *testing.T, root, suffix string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := fs.WalkDir(os.DirFS(".."), root, func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == "node_modules" || d.Name() == "testdata"):
+			return fs.SkipDir
+		case d.IsDir() || !strings.HasSuffix(name, suffix):
+			return nil
+		}
+		text, err := os.ReadFile("../" + name)
+		files[name] = string(text)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestPagesAreShort(t *testing.T) {
+	for name, text := range readAll(t, "docs", ".md") {
+		if words := len(strings.Fields(text)); words > 1500 && !strings.HasPrefix(name, "docs/reference/") {
+			t.Errorf("%s has %d words; split it", name, words)
+		}
+	}
+}
+
+var (
+	promiseRow = regexp.MustCompile(`(?m)^\| ([A-Z]\d[^|]*) \|.*\| ([^|]+) \|$`)
+	promiseID  = regexp.MustCompile(`(?:\b|_|Test)([A-Z]\d+)`)
+	quotedPath = regexp.MustCompile("`([a-z][\\w/-]*)`")
+)
+
+// citedPromises returns the ids in the names and comments of the tests that make test runs below a directory.
+func citedPromises(t *testing.T, dir string) (ids []string) {
+	for _, text := range readAll(t, dir, "_test.go") {
+		for declaration := range strings.SplitSeq(text, "\n}\n") {
+			heading, body, _ := strings.Cut(declaration, "(t *testing.T) {")
+			if strings.Contains(heading, "\nfunc Test") && !strings.Contains(body, "\n\ttestsize.Long(") {
+				for _, m := range promiseID.FindAllStringSubmatch(heading, -1) {
+					ids = append(ids, m[1])
+				}
+			}
+		}
+	}
+	return ids
+}
+
+func TestEveryPromiseHasATestInMakeTest(t *testing.T) {
+	const measured = "D5" // a latency, which no test may assert
+	rows := promiseRow.FindAllStringSubmatch(readAll(t, "PROMISES.md", "")["PROMISES.md"], -1)
+	if len(rows) == 0 {
+		t.Fatal("no promises found")
+	}
+	cited := map[string][]string{}
+	for _, row := range rows {
+		var tested []string
+		for _, dir := range quotedPath.FindAllStringSubmatch(row[2], -1) {
+			if cited[dir[1]] == nil {
+				cited[dir[1]] = citedPromises(t, dir[1])
+			}
+			tested = append(tested, cited[dir[1]]...)
+		}
+		for id := range strings.SplitSeq(row[1], ", ") {
+			if id != measured && !slices.Contains(tested, id) {
+				t.Errorf("no test of make test in %s cites %s", row[2], id)
+			}
+		}
+	}
+}
+
+func TestLayersImportOnlyDownwards_A8_I4(t *testing.T) {
+	for layer, below := range map[string][]string{
+		"gateway": {"proto/", "internal/", "client/sources"},
+		"actors":  {"proto/", "internal/", "client/sources"},
+		"cluster": {"proto/", "internal/"},
+		"storage": {"internal/", "cluster/protocol"},
+		"client":  {"proto/"},
+	} {
+		for name, text := range readAll(t, layer, ".go") {
+			if strings.HasSuffix(name, "_test.go") {
+				continue
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, spec := range file.Imports {
+				path, ours := strings.CutPrefix(spec.Path.Value, `"granary.dev/granary/`)
+				if ours && !slices.ContainsFunc(append(below, layer), func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+					t.Errorf("%s imports %s", name, spec.Path.Value)
+				}
+			}
+		}
+	}
+}
