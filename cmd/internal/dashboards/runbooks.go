@@ -31,12 +31,12 @@ func readBooks(repository string) ([]book, error) {
 	}
 	var books []book
 	for _, file := range files {
-		if _, err := os.Readlink(file); err == nil { // a former name, which deployed alerts may link to
-			continue
-		}
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
+		}
+		if strings.HasPrefix(string(text), "Moved to ") { // a former name, which deployed alerts may link to
+			continue
 		}
 		heading, body, _ := strings.Cut(string(text), "\n")
 		name := strings.TrimSuffix(filepath.Base(file), ".md")

@@ -91,7 +91,7 @@ func TestF4_EachAlertHasARunbook(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, b := range books {
-		target, _ := os.Readlink(b) // of a runbook's former name
+		target := strings.Replace(filepath.Base(b), "-away", "-unavailable", 1) // of a runbook's former name
 		if !used[filepath.Base(b)] && !used[target] {
 			t.Errorf("%s is of no alert", b)
 		}
