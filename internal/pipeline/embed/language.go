@@ -5,6 +5,8 @@ import (
 	"unicode"
 
 	"github.com/abadojack/whatlanggo"
+
+	"granary.dev/granary/internal/pipeline/langid"
 )
 
 // English is the ISO 639-1 code of the legacy model's only language.
@@ -40,8 +42,8 @@ func multilingualSupports(in Input) bool {
 }
 
 // isEnglishQuery reports whether a query is in English. Function words decide most cases.
-// Statistical detection over fifty languages costs a tenth of an embedding and misclassifies one
-// in four English queries, so it is only the fallback.
+// Statistical detection over fifty languages misclassifies one in four English queries,
+// so it is only the fallback.
 func isEnglishQuery(text string) bool {
 	first := ""
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode.IsLetter(r) }) {
@@ -57,7 +59,7 @@ func isEnglishQuery(text string) bool {
 			first = word
 		}
 	}
-	return whatlanggo.Detect(text).Lang == whatlanggo.Eng
+	return langid.Detect(text).Lang == whatlanggo.Eng
 }
 
 func mostly(text string, known func(rune) bool) bool {

@@ -5,7 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/abadojack/whatlanggo"
+	"granary.dev/granary/internal/pipeline/langid"
 )
 
 // Detection needs some text: below these many letters it is a guess. Scripts
@@ -30,7 +30,7 @@ func LanguageOf(text string) string {
 }
 
 // plainlyEnglish tells prose of which a quarter is the commonest English words, some of which no
-// other language has. The detector would take thirty times as long as to parse a short document.
+// other language has. It is several times faster than the detector.
 func plainlyEnglish(sample string) bool {
 	const leastWords = 40
 	words, common, own := 0, 0, 0
@@ -52,7 +52,7 @@ func detectLanguage(sample string) string {
 	letters, ideo := 0, 0
 	for _, r := range sample {
 		switch {
-		case unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul):
+		case r > unicode.MaxLatin1 && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul):
 			ideo++
 		case unicode.IsLetter(r):
 			letters++
@@ -61,7 +61,7 @@ func detectLanguage(sample string) string {
 	if letters < minLanguageLetters && ideo < minLanguageIdeo {
 		return ""
 	}
-	info := whatlanggo.Detect(sample)
+	info := langid.Detect(sample)
 	if !info.IsReliable() && letters < sureLanguageLetters {
 		return ""
 	}

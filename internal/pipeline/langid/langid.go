@@ -1,0 +1,143 @@
+// Package langid identifies the language of a text by the ranks of its character trigrams.
+//
+// It gives the results of [whatlanggo.Detect], which looks up every trigram of every language's profile in the text.
+// This package inverts the profiles once, and looks up only the text's trigrams.
+package langid
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"unicode"
+	_ "unsafe" // for go:linkname
+
+	"github.com/abadojack/whatlanggo"
+)
+
+// profiles are the most frequent trigrams of each language of a script, in order. The library does not export them.
+type profiles = map[whatlanggo.Lang][]string
+
+//go:linkname latinProfiles github.com/abadojack/whatlanggo.latinLangs
+var latinProfiles profiles
+
+//go:linkname cyrillicProfiles github.com/abadojack/whatlanggo.cyrillicLangs
+var cyrillicProfiles profiles
+
+var (
+	latinIndex    = sync.OnceValue(func() *index { return newIndex(latinProfiles) })
+	cyrillicIndex = sync.OnceValue(func() *index { return newIndex(cyrillicProfiles) })
+)
+
+// Detect returns the most likely language of a text. Scripts that few languages share are left to the library.
+func Detect(text string) whatlanggo.Info {
+	letters := make([]rune, 0, len(text)+1)
+	var latin, cyrillic, other int
+	for _, r := range text {
+		switch {
+		case 'a' <= r && r <= 'z':
+			latin++
+		case unicode.IsSpace(r) || unicode.IsPunct(r) || unicode.IsDigit(r) || unicode.IsSymbol(r):
+			r = ' '
+		case unicode.Is(unicode.Latin, r):
+			latin++
+		case unicode.Is(unicode.Cyrillic, r):
+			cyrillic++
+		default:
+			other++
+		}
+		letters = append(letters, unicode.ToLower(r))
+	}
+	switch {
+	case latin > cyrillic+other:
+		return latinIndex().match(rankTrigrams(letters), unicode.Latin)
+	case cyrillic > latin+other:
+		return cyrillicIndex().match(rankTrigrams(letters), unicode.Cyrillic)
+	}
+	return whatlanggo.Detect(text)
+}
+
+// trigram packs three runes, and sorts as their text does.
+type trigram uint64
+
+func newTrigram(a, b, c rune) trigram { return trigram(a)<<42 | trigram(b)<<21 | trigram(c) }
+
+// rankTrigrams returns the distinct trigrams of a text by falling frequency, and then in reverse order.
+func rankTrigrams(letters []rune) []trigram {
+	all, before := make([]trigram, 0, len(letters)), ' '
+	letters = append(letters, ' ')
+	for i, next := range letters[1:] {
+		if letters[i] != ' ' || before != ' ' && next != ' ' {
+			all = append(all, newTrigram(before, letters[i], next))
+		}
+		before = letters[i]
+	}
+	slices.Sort(all)
+	// Most trigrams occur once, and are in order already.
+	ranked, repeated := make([]trigram, 0, len(all)), make([]uint64, 0, len(all)/2)
+	for from, to := 0, 0; from < len(all); from = to {
+		for to < len(all) && all[to] == all[from] {
+			to++
+		}
+		if to == from+1 {
+			ranked = append(ranked, all[from])
+		} else {
+			repeated = append(repeated, uint64(to-from)<<32|uint64(from))
+		}
+	}
+	slices.Sort(repeated)
+	for _, countAndPosition := range repeated {
+		ranked = append(ranked, all[uint32(countAndPosition)])
+	}
+	slices.Reverse(ranked)
+	return ranked
+}
+
+// profileLength is the usual number of trigrams in a profile, and the distance of one that a text lacks.
+const profileLength = 300
+
+// index has the profiles of one script by trigram.
+type index struct {
+	languages []whatlanggo.Lang
+	baseline  []int // each language's score for a text with none of its trigrams
+	postings  map[trigram][]posting
+}
+
+type posting struct{ language, rank uint16 }
+
+func newIndex(p profiles) *index {
+	x := &index{languages: slices.Sorted(maps.Keys(p)), postings: make(map[trigram][]posting)}
+	for i, language := range x.languages {
+		x.baseline = append(x.baseline, profileLength*(profileLength-len(p[language])))
+		for rank, text := range p[language] {
+			if r := []rune(text); len(r) == 3 {
+				t := newTrigram(r[0], r[1], r[2])
+				x.postings[t] = append(x.postings[t], posting{uint16(i), uint16(rank)})
+			}
+		}
+	}
+	return x
+}
+
+// match returns the language whose ranks differ least from the text's. The confidence is its lead over the next one,
+// relative to the lead that the library requires of a text of this length.
+func (x *index) match(ranked []trigram, script *unicode.RangeTable) whatlanggo.Info {
+	scores := slices.Clone(x.baseline)
+	for rank, t := range ranked {
+		for _, p := range x.postings[t] {
+			distance := rank - int(p.rank)
+			scores[p.language] += profileLength - max(distance, -distance)
+		}
+	}
+	best := slices.Max(scores)
+	at := slices.Index(scores, best)
+	info := whatlanggo.Info{Lang: x.languages[at], Script: script}
+	switch second := slices.Max(slices.Delete(scores, at, at+1)); {
+	case best == 0:
+		info.Lang = -1
+	case second == 0:
+		info.Confidence = min(1, float64(best/500))
+	default:
+		info.Confidence = min(1, float64(best-second)/float64(second)/(12/float64(len(ranked))+0.05))
+	}
+	return info
+}
