@@ -41,6 +41,8 @@ var leftOut = []string{
 	"boot", "cluster_view", "node_lease", "cluster_secret", "cluster_pause", "cluster_home", "node_heartbeat", "rewind_reports", "owner.view",
 	// Short keys of the embedded store. A backup has the names that they stand for.
 	"scopes", "models", "attempts.number", "chunks.row", "chunks.scope", "vectors.row", "vectors.scope",
+	// Indexes of the embedded store, which a restore builds.
+	"chunk_hashes", "vector_hashes",
 	// Unfinished writes and deletions.
 	"attempts.gen", "attempts.pending", "chunks.gen", "blobs.ready", "blobs.deleted", "blobs.read_until", "index_parts.written",
 	// In the backup's blob_parts, and summed into one row.

@@ -160,7 +160,7 @@ func insertEvents(t *txn, id journal.Identity, events []journal.Event) error {
 	for _, e := range events {
 		err := t.exec(`
 			INSERT INTO events (tenant, kind, id, seq, time, type, principal, request_id, data, remote, hash)
-			VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)`,
+			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 			id.Tenant, id.Kind, id.ID, e.Seq, micros(e.Time), e.Type, e.Principal, e.RequestID, blob(e.Data), e.Remote, blob(e.Hash))
 		if err != nil {
 			return err

@@ -10,6 +10,9 @@ import (
 	"granary.dev/granary/storage/internal/smallblob"
 )
 
+// batchPartBytes lets the rows of a typical batch of documents share a commit, and with it the pages of a [hashIndex].
+const batchPartBytes = 384 << 10
+
 // writeInParts calls insert for consecutive parts of items, each in an operation of bounded size.
 func writeInParts[T any](ctx context.Context, s *Store, tenant string, items []T, size func(T) int, insert func(*txn, []T) error) error {
 	if err := s.mayGrow(); err != nil {
@@ -17,7 +20,7 @@ func writeInParts[T any](ctx context.Context, s *Store, tenant string, items []T
 	}
 	for len(items) > 0 {
 		n, cost := 0, 0
-		for ; n < len(items) && cost < partBytes; n++ {
+		for ; n < len(items) && cost < batchPartBytes; n++ {
 			cost += 256 + size(items[n])
 		}
 		part := items[:n]
@@ -92,7 +95,7 @@ func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Sco
 		if err := checkFence(t, f); err != nil {
 			return err
 		}
-		w := chunkInserter{t: t, scope: sc}
+		w, rows := chunkInserter{t: t, scope: sc}, 0
 		for _, a := range part {
 			gen := s.newGen()
 			err := t.exec(`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?, ?, ?, ?, ?, ?, 0, ?)`,
@@ -103,7 +106,8 @@ func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Sco
 			if err != nil {
 				return err
 			}
+			rows += len(a.Chunks)
 		}
-		return nil
+		return t.w.chunkHashes.add(t, rows)
 	})
 }

@@ -145,7 +145,8 @@ func deleteChunkStep(t *txn, sc journal.Scope, attempt string, p purge) (rows, c
 func deleteUnreferenced(t *txn, sc journal.Scope, hashes map[string]struct{}) error {
 	for hash := range hashes {
 		err := t.exec(`
-			DELETE FROM vectors AS v WHERE scope = `+theScope+` AND hash = ?3 AND NOT EXISTS (`+chunksOfVector+`)`,
+			DELETE FROM vectors WHERE row IN (
+				SELECT row FROM `+vectorKeys+` v WHERE scope = `+theScope+` AND hash = ?3 AND NOT EXISTS (`+chunksOfVector+`))`,
 			sc.Tenant, sc.UID, shortHash(hash))
 		if err != nil {
 			return err
@@ -166,7 +167,7 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 		err := s.write(ctx, sc.Tenant, stepCost, func(t *txn) error {
 			n, err := t.changed(`
 				DELETE FROM vectors WHERE row IN (
-					SELECT row FROM vectors WHERE scope = `+theScope+` LIMIT ?3)`,
+					SELECT row FROM `+vectorKeys+` WHERE scope = `+theScope+` LIMIT ?3)`,
 				sc.Tenant, sc.UID, deleteRows)
 			vectors += int(n)
 			more = n == deleteRows
@@ -199,7 +200,7 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 	query := `
 		SELECT (SELECT count(*) FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 		        WHERE a.tenant = ?1 AND a.uid = ?2),
-		       (SELECT count(*) FROM vectors WHERE scope = ` + theScope + `)`
+		       (SELECT count(*) FROM ` + vectorKeys + ` WHERE scope = ` + theScope + `)`
 	args := []any{sc.Tenant, sc.UID}
 	if attempts != nil {
 		list, err := json.Marshal(attempts)
@@ -210,7 +211,7 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 		query = `
 		WITH going AS (SELECT number, gen FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3)))
 		SELECT (SELECT count(*) FROM going a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen),
-		       (SELECT count(*) FROM vectors v
+		       (SELECT count(*) FROM ` + vectorKeys + ` v
 		        WHERE v.scope = ` + theScope + `
 		          AND v.hash IN (SELECT hash FROM chunks WHERE attempt IN (SELECT number FROM going))
 		          AND NOT EXISTS (` + chunksOfVector + ` AND c.attempt NOT IN (SELECT number FROM going)))`

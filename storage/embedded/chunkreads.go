@@ -96,7 +96,7 @@ func (s *Store) CountChunks(ctx context.Context, sc journal.Scope, attempt, mode
 	err = s.read.few(ctx, `
 		SELECT count(*), count(v.row) FROM attempts a
 		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
-		LEFT JOIN vectors v ON v.scope = c.scope AND v.hash = c.hash AND v.model = `+theModel+`
+		LEFT JOIN vector_hashes v ON v.level IN (0, 1) AND v.scope = c.scope AND v.hash = c.hash AND v.model = `+theModel+`
 		WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt = ?3`,
 		[]any{sc.Tenant, sc.UID, attempt, model}, func(rows *sql.Rows) error {
 			return classify(rows.Scan(&chunks, &embedded))

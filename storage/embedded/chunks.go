@@ -133,6 +133,9 @@ func (p *chunkPut) part(t *txn, chunks []journal.Chunk, whole, last bool) error 
 	if err := (&chunkInserter{t: t, scope: a.Scope}).insert(p.number, p.gen, chunks); err != nil {
 		return err
 	}
+	if err := t.w.chunkHashes.add(t, len(chunks)); err != nil {
+		return err
+	}
 	p.begun = true // last: a part that fails is rolled back, and the put ends with it
 	if !last {
 		return nil

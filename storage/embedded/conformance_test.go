@@ -94,7 +94,7 @@ func TestConformance(t *testing.T) {
 			t.Fatal(err)
 		}
 		spare(t, dir)
-		return stores(openAt(t, dir, clock), clock)
+		return stores(splitHashLevels(openAt(t, dir, clock)), clock)
 	}, storagetest.Options{})
 }
 

@@ -30,8 +30,10 @@ type sealedTable struct {
 const (
 	longChunks = `(SELECT c.row, a.tenant, a.uid, a.attempt, c.gen, c.ordinal, c.text
 		FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number)`
-	longVectors = `(SELECT v.row, s.tenant, s.uid, v.hash, m.name AS model, v.space, v.data
-		FROM scopes s CROSS JOIN vectors v ON v.scope = s.number CROSS JOIN models m ON m.number = v.model)`
+	longVectors        = `(` + longVectorsOfLevel + `0 UNION ALL ` + longVectorsOfLevel + `1)`
+	longVectorsOfLevel = `SELECT k.row, s.tenant, s.uid, k.hash, m.name AS model, v.space, v.data
+		FROM scopes s CROSS JOIN vector_hashes k ON k.scope = s.number CROSS JOIN vectors v ON v.row = k.row
+		CROSS JOIN models m ON m.number = k.model WHERE k.level = `
 )
 
 // asText gives columns as the texts that rows are named by.
@@ -100,7 +102,7 @@ func (s *Store) SealedRows(ctx context.Context, tenant, kind string, done []byte
 		where = t.seek + " AND (" + names + ") > (" + t.params(4) + ")"
 	}
 	query := `SELECT ` + asText(t.key) + `, ` + asText(t.at) + `, CASE WHEN substr(` + t.data + `, 3, 5) = ?2 THEN NULL ELSE ` + t.data + ` END
-		FROM ` + cmp.Or(t.long, kind) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3`
+		FROM (SELECT * FROM ` + cmp.Or(t.long, kind) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3)`
 	err = s.read.each(ctx, query, append([]any{tenant, done, limit}, anys(after)...), func(rows *sql.Rows) error {
 		row := journal.SealedRow{Key: make([]string, len(t.key)), At: make([]string, len(t.at))}
 		var dest []any

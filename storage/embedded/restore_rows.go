@@ -50,7 +50,10 @@ func loadTables(ctx context.Context, tx *sql.Tx, files *blobFiles, r *backup.Rea
 			return fmt.Errorf("embedded: restore %s: %w", r.Table().Name, err)
 		}
 	}
-	return r.Err()
+	if err := r.Err(); err != nil {
+		return err
+	}
+	return errors.Join(l.exec(indexChunks, 1, -1), l.exec(indexVectors, 1, -1))
 }
 
 // inserter returns the function that inserts the current row of a table.

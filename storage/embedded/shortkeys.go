@@ -15,9 +15,6 @@ const (
 	theScope   = `(SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2)`
 	theAttempt = `(SELECT number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3)`
 	theModel   = `(SELECT number FROM models WHERE name = ?4)`
-	// chunksOfVector are the chunks c that have the vectors v. The index has the start of a hash.
-	chunksOfVector = `SELECT 1 FROM chunks c INDEXED BY chunks_hash
-		WHERE c.scope = v.scope AND substr(c.hash, 1, 6) = substr(v.hash, 1, 6) AND c.hash = v.hash`
 )
 
 // shortHashSQL is shortHash of an SQL expression.
@@ -53,7 +50,7 @@ func forgetScope(t *txn, sc journal.Scope) error {
 	return t.exec(`
 		DELETE FROM scopes WHERE tenant = ?1 AND uid = ?2
 		  AND NOT EXISTS (SELECT 1 FROM attempts WHERE tenant = ?1 AND uid = ?2)
-		  AND NOT EXISTS (SELECT 1 FROM vectors WHERE scope = scopes.number)`, sc.Tenant, sc.UID)
+		  AND NOT EXISTS (SELECT 1 FROM `+vectorKeys+` WHERE scope = scopes.number)`, sc.Tenant, sc.UID)
 }
 
 // shortHash is a hash as rows have it: the bytes of a SHA-256, any other as it is.

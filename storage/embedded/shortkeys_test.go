@@ -46,7 +46,7 @@ func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
 
 // INV15: a row that a re-encryption does not meet is lost with the earlier key.
 func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
-	ctx, s := t.Context(), openAt(t, t.TempDir(), nil)
+	ctx, s := t.Context(), splitHashLevels(openAt(t, t.TempDir(), nil))
 	f := own(t, s)
 	for _, uid := range []string{"v", "u"} {
 		for _, name := range []string{"b", "a"} {

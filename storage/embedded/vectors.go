@@ -20,40 +20,34 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 	if len(v) == 0 {
 		return s.Verify(ctx, f)
 	}
-	if err := s.mayGrow(); err != nil {
-		return err
-	}
-	packed := make([][]byte, len(v))
+	rows := make([]vectorRow, len(v))
 	for i := range v {
 		if err := checkKeys("chunk hash", v[i].Hash); err != nil {
 			return err
 		}
-		var err error
-		if packed[i], err = s.codec.Vectors(&v[i]); err != nil {
+		data, err := s.codec.Vectors(&v[i])
+		if err != nil {
 			return fmt.Errorf("vectors of chunk %s: %w", v[i].Hash, err)
 		}
+		rows[i] = vectorRow{v[i].Hash, int64(v[i].Space), data}
 	}
-	for from := 0; from < len(v); {
-		to, cost := from, 0
-		for to < len(v) && to-from < partRows && (to == from || cost+len(packed[to]) <= partBytes) {
-			cost += 256 + len(packed[to])
-			to++
-		}
-		err := s.write(ctx, sc.Tenant, cost, func(t *txn) error {
-			if err := checkFence(t, f); err != nil {
-				return err
-			}
-			return insertVectors(t, sc, model, v[from:to], packed[from:to])
-		})
-		if err != nil {
+	return writeInParts(ctx, s, sc.Tenant, rows, func(r vectorRow) int { return len(r.data) }, func(t *txn, part []vectorRow) error {
+		if err := checkFence(t, f); err != nil {
 			return err
 		}
-		from = to
-	}
-	return nil
+		return insertVectors(t, sc, model, part)
+	})
 }
 
-func insertVectors(t *txn, sc journal.Scope, model string, v []journal.Vectors, packed [][]byte) error {
+// vectorRow is a vector ready to be stored.
+type vectorRow struct {
+	hash  string
+	space int64
+	data  []byte
+}
+
+// insertVectors inserts the rows whose hashes are new.
+func insertVectors(t *txn, sc journal.Scope, model string, rows []vectorRow) error {
 	scope, err := scopeNumber(t, sc)
 	if err != nil {
 		return err
@@ -62,16 +56,47 @@ func insertVectors(t *txn, sc journal.Scope, model string, v []journal.Vectors, 
 	if err != nil {
 		return err
 	}
-	for i := range v {
-		err := t.exec(`
-			INSERT INTO vectors (tenant, scope, hash, model, space, data) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
-			ON CONFLICT (scope, hash, model) DO NOTHING`,
-			sc.Tenant, scope, shortHash(v[i].Hash), number, int64(v[i].Space), packed[i])
+	stored, err := storedHashes(t, sc, model, rows)
+	if err != nil {
+		return err
+	}
+	before := len(stored)
+	for _, r := range rows {
+		if stored[r.hash] {
+			continue
+		}
+		stored[r.hash] = true
+		err := t.exec(`INSERT INTO vectors (tenant, scope, hash, model, space, data) VALUES (?, ?, ?, ?, ?, ?)`,
+			sc.Tenant, scope, shortHash(r.hash), number, r.space, r.data)
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return t.w.vectorHashes.add(t, len(stored)-before)
+}
+
+// storedHashes returns the hashes of those rows that are stored already.
+func storedHashes(t *txn, sc journal.Scope, model string, rows []vectorRow) (map[string]bool, error) {
+	hashes := make([]string, len(rows))
+	for i, r := range rows {
+		hashes[i] = r.hash
+	}
+	list, err := json.Marshal(hashes)
+	if err != nil {
+		return nil, fmt.Errorf("embedded: encode hashes: %w", err)
+	}
+	stored := make(map[string]bool, len(rows))
+	return stored, t.each(`SELECT j.value FROM `+keysOfHashes(), []any{sc.Tenant, sc.UID, string(list), model}, func(r *sql.Rows) error {
+		var hash string
+		err := r.Scan(&hash)
+		stored[hash] = true
+		return err
+	})
+}
+
+// keysOfHashes joins the hashes j in the JSON list ?3 with their entries k in theScope and theModel.
+func keysOfHashes() string {
+	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + theScope + ` AND k.hash = ` + shortHashSQL("j.value") + ` AND k.model = ` + theModel
 }
 
 // VectorsByHash implements journal.ChunkStore. journal.ErrCorrupt when one of
@@ -89,9 +114,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	if err != nil {
 		return nil, fmt.Errorf("embedded: encode hashes: %w", err)
 	}
-	err = s.read.few(ctx, `
-		SELECT j.value, v.space, v.data FROM json_each(?3) j
-		CROSS JOIN vectors v ON v.scope = `+theScope+` AND v.hash = `+shortHashSQL("j.value")+` AND v.model = `+theModel,
+	err = s.read.few(ctx, `SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
 		[]any{sc.Tenant, sc.UID, string(list), model}, func(rows *sql.Rows) error {
 			var v journal.Vectors
 			var data sql.RawBytes
@@ -115,8 +138,7 @@ func (s *Store) ListVectors(ctx context.Context, sc journal.Scope, model, after 
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}
-	err = s.read.few(ctx, `
-		SELECT hash, space, data FROM vectors WHERE scope = `+theScope+` AND hash > ?3 AND model = `+theModel+` ORDER BY hash LIMIT ?5`,
+	err = s.read.few(ctx, `SELECT k.hash, v.space, v.data FROM (`+vectorKeysAfter+`) k CROSS JOIN vectors v ON v.row = k.row ORDER BY k.hash`,
 		[]any{sc.Tenant, sc.UID, shortHash(after), model, limit}, func(rows *sql.Rows) error {
 			var v journal.Vectors
 			var data sql.RawBytes
@@ -143,14 +165,12 @@ func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.S
 				return err
 			}
 			var rows []int64
-			err := t.each(`
-				SELECT row, hash FROM vectors WHERE scope = `+theScope+` AND hash > ?3 AND model = `+theModel+` ORDER BY hash LIMIT ?5`,
-				[]any{sc.Tenant, sc.UID, last, model, deleteRows}, func(r *sql.Rows) error {
-					var row int64
-					err := r.Scan(&row, &last)
-					rows = append(rows, row)
-					return err
-				})
+			err := t.each(vectorKeysAfter, []any{sc.Tenant, sc.UID, last, model, deleteRows}, func(r *sql.Rows) error {
+				var row int64
+				err := r.Scan(&row, &last)
+				rows = append(rows, row)
+				return err
+			})
 			if err != nil {
 				return err
 			}

@@ -72,6 +72,8 @@ type writer struct {
 	conn  *sql.Conn // nil after a failed commit, until it is opened again
 	stmts map[string]*sql.Stmt
 
+	chunkHashes, vectorHashes hashIndex
+
 	groups  atomic.Int64
 	ops     atomic.Int64
 	largest atomic.Int64
@@ -83,6 +85,8 @@ func newWriter(path string, db *sql.DB, r *reserve, log *slog.Logger) *writer {
 		queue: newQueue(),
 		quit:  make(chan struct{}), done: make(chan struct{}),
 		groupOps: groupOps, stmts: map[string]*sql.Stmt{},
+		chunkHashes:  hashIndex{table: "chunk_hashes", insert: indexChunks, capacity: recentHashes},
+		vectorHashes: hashIndex{table: "vector_hashes", insert: indexVectors, capacity: recentHashes},
 	}
 }
 
