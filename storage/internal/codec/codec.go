@@ -5,6 +5,7 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -23,30 +24,37 @@ const packMin = 512
 const (
 	maxPackers = 4         // values that are compressed at a time
 	packWindow = 256 << 10 // how far a packer looks back; its memory follows this
+	// shortValue is the size up to which a value has too few matches to pay for the cache misses in a large match table.
+	shortValue = 1 << 10
 )
 
 // Codec packs states and writes vectors; safe for concurrent use.
 type Codec struct {
-	enc *zstd.Encoder
-	dec *zstd.Decoder
-	crc *crc32.Table
+	enc, short *zstd.Encoder
+	dec        *zstd.Decoder
+	crc        *crc32.Table
 }
 
 // New makes a codec. It needs no closing, because zstd starts goroutines only for streams. Closing the decoder
 // would make a read that outlives its store panic, or report corruption.
 func New() (*Codec, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(zstd.SpeedDefault),
-		zstd.WithWindowSize(packWindow),
-		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
-		zstd.WithEncoderCRC(false))              // what is stored has a checksum or a seal
-	if err != nil {
+	enc, err := newEncoder(zstd.SpeedDefault, packWindow)
+	short, shortErr := newEncoder(zstd.SpeedFastest, shortValue)
+	if err := cmp.Or(err, shortErr); err != nil {
 		return nil, fmt.Errorf("codec: zstd: %w", err)
 	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(0))
 	if err != nil {
 		return nil, fmt.Errorf("codec: zstd: %w", err)
 	}
-	return &Codec{enc: enc, dec: dec, crc: crc32.MakeTable(crc32.Castagnoli)}, nil
+	return &Codec{enc: enc, short: short, dec: dec, crc: crc32.MakeTable(crc32.Castagnoli)}, nil
+}
+
+func newEncoder(level zstd.EncoderLevel, window int) (*zstd.Encoder, error) {
+	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)), zstd.WithEncoderLevel(level),
+		zstd.WithWindowSize(window),
+		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
+		zstd.WithEncoderCRC(false))              // what is stored has a checksum or a seal
 }
 
 // Sum is the CRC-32C of b.
@@ -75,7 +83,12 @@ func (c *Codec) Pack(b []byte) (stored []byte, packed bool) {
 }
 
 // Deflate appends the compressed form of b, which is not empty, to dst.
-func (c *Codec) Deflate(dst, b []byte) []byte { return c.enc.EncodeAll(b, dst) }
+func (c *Codec) Deflate(dst, b []byte) []byte {
+	if len(b) <= shortValue {
+		return c.short.EncodeAll(b, dst)
+	}
+	return c.enc.EncodeAll(b, dst)
+}
 
 // Inflate reverses Pack of what was compressed and is known to be whole.
 func (c *Codec) Inflate(packed []byte) ([]byte, error) { return c.InflateTo(nil, packed) }
