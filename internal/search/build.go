@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/filter"
+	"granary.dev/granary/internal/search/termset"
 )
 
 // BuildSegment analyses documents and builds a segment from them. It is pure and meant to run
@@ -17,7 +18,7 @@ import (
 func BuildSegment(docs []SegmentDoc) (*Segment, error) { return buildSegment(docs, true) }
 
 func buildSegment(docs []SegmentDoc, withCodes bool) (*Segment, error) {
-	b := newBuilder()
+	b := newBuilder(docs)
 	b.vectors.omitCodes = !withCodes
 	for i := range docs {
 		if err := b.addDoc(&docs[i]); err != nil {
@@ -63,9 +64,8 @@ type builder struct {
 	seg          Segment
 	descs        []*storedDescription
 	vectors      vectorBuilder
-	ids          map[string]uint32      // index term → id
+	terms        *termset.Set
 	vocabularies map[string]*vocabulary // by language
-	names        []string               // id → index term
 	hits         []occurrence
 
 	chunk     uint32
@@ -73,6 +73,7 @@ type builder struct {
 	freq      []uint32    // id → frequency in the current chunk; for a spelling, the last document with it, from 1
 	wordTerms []uint32    // the ids of each [indexedWord]
 	text      string      // being analysed
+	scratch   []byte      // the term being looked up
 	table     rowRecorder
 	touched   []uint32 // ids with a frequency
 	length    int
@@ -82,7 +83,8 @@ type builder struct {
 // vocabulary maps the words seen so far in one language to the ids of their terms.
 type vocabulary struct {
 	stemmer *analysis.Stemmer
-	known   map[string]indexedWord
+	known   *termset.Set
+	indexed []indexedWord // by id in known
 }
 
 // indexedWord has the ids of a word's terms. A word with accents has several.
@@ -91,8 +93,21 @@ type indexedWord struct {
 	spelling uint32 // id plus one; 0: none
 }
 
-func newBuilder() *builder {
-	b := &builder{ids: make(map[string]uint32), vocabularies: make(map[string]*vocabulary)}
+// newBuilder sizes its buffers for documents of typical prose.
+func newBuilder(docs []SegmentDoc) *builder {
+	const bytesPerHit, hitsPerTerm, maxHits, maxTerms = 4, 4, 1 << 18, 1<<14 - 1
+	var embeddings []pipeline.Embedding
+	hits := 0
+	for i := range docs {
+		embeddings = append(embeddings, docs[i].Embeddings...)
+		for j := range docs[i].Chunks {
+			hits += len(docs[i].Chunks[j].Text) / bytesPerHit
+		}
+	}
+	terms := min(hits/hitsPerTerm, maxTerms)
+	b := &builder{terms: termset.New(terms), freq: make([]uint32, 0, terms), hits: make([]occurrence, 0, min(hits, maxHits)),
+		vocabularies: make(map[string]*vocabulary)}
+	b.vectors.reserve(embeddings)
 	b.seg.docStart = []uint32{0}
 	b.tokenizer.Emit = b.addToken
 	return b
@@ -169,7 +184,7 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 func (b *builder) setLanguage(language string) {
 	b.words = b.vocabularies[language]
 	if b.words == nil {
-		b.words = &vocabulary{stemmer: analysis.NewStemmer(language), known: make(map[string]indexedWord)}
+		b.words = &vocabulary{stemmer: analysis.NewStemmer(language), known: termset.New(64)}
 		b.vocabularies[language] = b.words
 	}
 }
@@ -185,16 +200,16 @@ func (b *builder) addToken(t analysis.Token) {
 		b.countOncePerDocument(b.id(string(analysis.MarkAcronym) + b.text[t.Start:t.End]))
 	}
 	if !t.Stem && (t.Dense || analysis.IsASCII(string(t.Text))) {
-		id, ok := b.ids[string(t.Text)]
-		if !ok {
-			id = b.id(string(t.Text))
-		}
-		b.count(id)
+		b.count(b.idOfBytes(t.Text))
 		return
 	}
-	w, ok := b.words.known[string(t.Text)]
-	if !ok || t.Stem && t.Counted && w.spelling == 0 && len(t.Text) >= analysis.MinSpellingBytes {
-		w = b.addWord(t)
+	word, added := b.words.known.Add(t.Text)
+	if added {
+		b.words.indexed = append(b.words.indexed, indexedWord{})
+	}
+	w := &b.words.indexed[word]
+	if added || t.Stem && t.Counted && w.spelling == 0 && len(t.Text) >= analysis.MinSpellingBytes {
+		*w = b.addWord(t)
 	}
 	for _, id := range b.wordTerms[w.from:w.to] {
 		b.count(id)
@@ -204,10 +219,9 @@ func (b *builder) addToken(t analysis.Token) {
 	}
 }
 
-// addWord adds the word of a token to the current vocabulary.
+// addWord adds the terms of a token's word.
 func (b *builder) addWord(t analysis.Token) indexedWord {
-	spelling := string(analysis.MarkSpelling) + string(t.Text)
-	word, w := spelling[1:], indexedWord{from: uint32(len(b.wordTerms))}
+	word, w := string(t.Text), indexedWord{from: uint32(len(b.wordTerms))}
 	if analysis.IsASCII(word) {
 		b.wordTerms = append(b.wordTerms, b.id(b.words.stemmer.Root(word, t.Stem)))
 	} else {
@@ -216,9 +230,9 @@ func (b *builder) addWord(t analysis.Token) indexedWord {
 		}
 	}
 	if w.to = uint32(len(b.wordTerms)); t.Stem && t.Counted && len(word) >= analysis.MinSpellingBytes {
-		w.spelling = 1 + b.id(spelling)
+		b.scratch = append(append(b.scratch[:0], analysis.MarkSpelling), word...)
+		w.spelling = 1 + b.idOfBytes(b.scratch)
 	}
-	b.words.known[word] = w
 	return w
 }
 
@@ -247,11 +261,13 @@ func (b *builder) analyze(text string) {
 }
 
 func (b *builder) id(term string) uint32 {
-	id, ok := b.ids[term]
-	if !ok {
-		id = uint32(len(b.names))
-		b.ids[term] = id
-		b.names = append(b.names, term)
+	b.scratch = append(b.scratch[:0], term...)
+	return b.idOfBytes(b.scratch)
+}
+
+func (b *builder) idOfBytes(term []byte) uint32 {
+	id, added := b.terms.Add(term)
+	if added {
 		b.freq = append(b.freq, 0)
 	}
 	return id
@@ -260,20 +276,12 @@ func (b *builder) id(term string) uint32 {
 // finish sorts the terms and writes their postings.
 func (b *builder) finish() *Segment {
 	s := b.seg
-	order := make([]uint32, len(b.names))
-	for i := range order {
-		order[i] = uint32(i)
-	}
-	slices.SortFunc(order, func(x, y uint32) int {
-		if b.names[x] < b.names[y] {
-			return -1
-		}
-		return 1 // names differ
-	})
+	order := b.terms.Sorted()
 	byTerm, starts := b.group()
-	d := termDict{offsets: make([]uint32, 1, len(order)+1), starts: make([]uint32, 1, len(order)+1)}
+	d := termDict{blob: make([]byte, 0, b.terms.Bytes()), postings: make([]byte, 0, len(order)+2*len(byTerm)),
+		offsets: make([]uint32, 1, len(order)+1), starts: make([]uint32, 1, len(order)+1)}
 	for _, id := range order {
-		d.blob = append(d.blob, b.names[id]...)
+		d.blob = append(d.blob, b.terms.Term(id)...)
 		d.offsets = append(d.offsets, uint32(len(d.blob)))
 		list := byTerm[starts[id]:starts[id+1]]
 		w := beginPostings(d.postings, len(list))
@@ -299,7 +307,7 @@ func (b *builder) finish() *Segment {
 // group sorts the occurrences by term with a counting sort, which keeps the chunk order. The
 // occurrences of term id are out[starts[id]:starts[id+1]].
 func (b *builder) group() (out []occurrence, starts []uint32) {
-	starts = make([]uint32, len(b.names)+1)
+	starts = make([]uint32, b.terms.Len()+1)
 	for _, h := range b.hits {
 		starts[h.term+1]++
 	}

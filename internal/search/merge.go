@@ -103,9 +103,13 @@ func (m *merger) mergeNames() {
 type cursor struct {
 	source, term int
 	text         []byte
+	prefix       uint64 // prefixKey of text, which decides most comparisons
 }
 
 func (c *cursor) before(o *cursor) bool {
+	if c.prefix != o.prefix {
+		return c.prefix < o.prefix
+	}
 	order := bytes.Compare(c.text, o.text)
 	return order < 0 || order == 0 && c.source < o.source
 }
@@ -118,7 +122,7 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 		d := &m.segs[i].seg.terms
 		blob, postings = max(blob, len(d.blob)), postings+len(d.postings)
 		if d.len() > 0 {
-			h = append(h, cursor{source: i, text: d.term(0)})
+			h = append(h, cursor{source: i, text: d.term(0), prefix: prefixKey(d.term(0))})
 		}
 	}
 	for i := len(h)/2 - 1; i >= 0; i-- {
@@ -176,6 +180,7 @@ func (m *merger) advance(h []cursor) []cursor {
 	d := &m.segs[c.source].seg.terms
 	if c.term++; c.term < d.len() {
 		c.text = d.term(c.term)
+		c.prefix = prefixKey(c.text)
 	} else {
 		h[0] = h[len(h)-1]
 		h = h[:len(h)-1]

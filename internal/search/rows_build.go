@@ -100,7 +100,7 @@ func (b *builder) addRows() {
 		}
 		for bank, rows := range banks {
 			if rows != 0 {
-				b.hits = append(b.hits, occurrence{b.id(rowPrefix(b.names[cells[0].term]) + string(rune(bank))), b.chunk, rows})
+				b.hits = append(b.hits, occurrence{b.id(rowPrefix(string(b.terms.Term(cells[0].term))) + string(rune(bank))), b.chunk, rows})
 			}
 		}
 		cells = cells[n:]
