@@ -28,9 +28,12 @@ var (
 	cyrillicIndex = sync.OnceValue(func() *index { return newIndex(cyrillicProfiles) })
 )
 
+// shortText is the length up to which working buffers stay on the stack.
+const shortText = 1024
+
 // Detect returns the most likely language of a text. Scripts that few languages share are left to the library.
 func Detect(text string) whatlanggo.Info {
-	letters := make([]rune, 0, len(text)+1)
+	letters := slices.Grow(make([]rune, 0, shortText), len(text)+1)
 	var latin, cyrillic, other int
 	for _, r := range text {
 		switch {
@@ -73,7 +76,7 @@ func rankTrigrams(letters []rune) []trigram {
 	}
 	slices.Sort(all)
 	// Most trigrams occur once, and are in order already.
-	ranked, repeated := make([]trigram, 0, len(all)), make([]uint64, 0, len(all)/2)
+	ranked, repeated, order := all[:0], make([]trigram, 0, shortText/4), make([]uint64, 0, shortText/4)
 	for from, to := 0, 0; from < len(all); from = to {
 		for to < len(all) && all[to] == all[from] {
 			to++
@@ -81,12 +84,13 @@ func rankTrigrams(letters []rune) []trigram {
 		if to == from+1 {
 			ranked = append(ranked, all[from])
 		} else {
-			repeated = append(repeated, uint64(to-from)<<32|uint64(from))
+			order = append(order, uint64(to-from)<<32|uint64(len(repeated)))
+			repeated = append(repeated, all[from])
 		}
 	}
-	slices.Sort(repeated)
-	for _, countAndPosition := range repeated {
-		ranked = append(ranked, all[uint32(countAndPosition)])
+	slices.Sort(order)
+	for _, countAndPosition := range order {
+		ranked = append(ranked, repeated[uint32(countAndPosition)])
 	}
 	slices.Reverse(ranked)
 	return ranked

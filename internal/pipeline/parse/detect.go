@@ -55,9 +55,14 @@ func detect(j *core.Job) (core.Kind, error) {
 	return detectText(j), nil
 }
 
-// IsShortText reports whether a source is plain text of up to 16 KiB in UTF-8. Its reader only splits lines, so it needs no sandbox.
+// IsShortText reports whether a source is plain text of up to 16 KiB, or a list of chunks of up to 64 KiB, in UTF-8. Their readers
+// only split lines or decode JSON as the API does, so they need no sandbox.
 func IsShortText(ctx context.Context, in Input) bool {
-	if in.Size > 16<<10 {
+	kind, limit := core.KindText, int64(16<<10)
+	if in.MediaType == core.TypeChunks {
+		kind, limit = core.KindChunks, 64<<10
+	}
+	if in.Size > limit {
 		return false
 	}
 	text := make([]byte, in.Size)
@@ -65,7 +70,7 @@ func IsShortText(ctx context.Context, in Input) bool {
 		return false // first, because detecting a binary format opens it
 	}
 	k, err := detect(&core.Job{Ctx: ctx, In: in, Limits: in.Limits.OrDefaults(), Formats: formats(nil), Inside: new(int64)})
-	return err == nil && k == core.KindText
+	return err == nil && k == kind
 }
 
 // isPDF allows for what stands before the header of some PDFs, as viewers do. A text that only

@@ -18,6 +18,7 @@ const (
 	KindHTML     Kind = ".html"
 	KindCSV      Kind = ".csv"
 	KindJSON     Kind = ".json"
+	KindChunks   Kind = ".chunks"
 	KindXML      Kind = ".xml"
 	KindCode     Kind = ".go"
 	KindMarkup   Kind = ".org"
@@ -123,7 +124,7 @@ func (j *Job) KindOfMediaType(t string) Kind {
 // KindOfExtension finds the format of an extension in lower case.
 func (j *Job) KindOfExtension(ext string) (Kind, bool) {
 	for _, f := range j.Formats {
-		if slices.Contains(strings.Fields(f.Extensions), ext) {
+		if ext != "" && strings.Contains(f.Extensions, ext) && slices.Contains(strings.Fields(f.Extensions), ext) {
 			return f.kind(), true
 		}
 	}
