@@ -103,3 +103,6 @@ func (q *RunQueue) StageLen(n kb.PendingStage) int {
 
 // Has reports whether a document is queued.
 func (q *RunQueue) Has(id string) bool { return q.stage[id] != kb.PendingNone }
+
+// LaneLen is [RunQueue.StageLen] for one lane.
+func (q *RunQueue) LaneLen(n kb.PendingStage, lane Lane) int { return len(q.queues[n][lane]) }

@@ -101,7 +101,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 		return decision{}, err
 	}
 	lister := newLister(g)
-	visit, err := lister.Iterate(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()})
+	q, err := kbread.NewQuery(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()}, nil)
 	if err != nil {
 		return decision{}, err
 	}
@@ -114,7 +114,7 @@ func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, erro
 	selected, out := lister.Select(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
 	var bytes, examined int
-	for d := range visit {
+	for d := range q.InCreationOrder(lister.Docs) {
 		if examined++; examined > maxExaminedDocuments {
 			out.NextPageToken = wire.FormatPageToken("d", d.CreatedSeq-1)
 			break

@@ -29,6 +29,7 @@ const (
 type batcher struct {
 	runner   *runner
 	chunking int             // running batches that begin with parsing
+	bulk     int             // those of them that took documents of a bulk load
 	until    time.Time       // see batchingTime
 	rejected map[string]bool // documents whose next run must be their own
 }
@@ -38,7 +39,8 @@ type batchRun struct {
 	stage     kb.PendingStage
 	permit    *sched.Permit
 	documents []string
-	active    int // documents that were not stopped
+	bulk      bool // see batcher.bulk
+	active    int  // documents that were not stopped
 	ctx       context.Context
 	cancel    context.CancelFunc
 }
@@ -58,9 +60,14 @@ func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
 		!d.Running && d.Crashes == 0 && d.Error == nil && !b.rejected[d.ID] && b.runner.children[d.ID] == nil && !b.runner.kb.Documents.HasMembers(d.ID)
 }
 
-// isDue reports whether the first document of a queue should start a batch.
+// isDue reports whether the first document of a queue should start a batch. A few single uploads overtake a bulk
+// load in runs of their own.
 func (b *batcher) isDue(d *kb.Document, n kb.PendingStage) bool {
-	return (b.runner.queue.StageLen(n) >= longQueue || b.chunking > 0 || b.runner.cfg.Now().Before(b.until)) && b.accepts(d, n)
+	q := &b.runner.queue
+	if singles := q.LaneLen(n, ingest.LaneSingle); singles > 0 && singles < longQueue && (b.bulk > 0 || q.LaneLen(n, ingest.LaneBulk) >= longQueue) {
+		return false
+	}
+	return (q.StageLen(n) >= longQueue || b.chunking > 0 || b.runner.cfg.Now().Before(b.until)) && b.accepts(d, n)
 }
 
 // isFilling reports whether the next batch should wait for the running one, and grow meanwhile.
@@ -79,6 +86,9 @@ func (b *batcher) start(n kb.PendingStage) bool {
 	context.AfterFunc(run.ctx, run.permit.Release)
 	if n == kb.PendingKeywordIndex {
 		b.chunking++
+		if run.bulk = r.queue.LaneLen(n, ingest.LaneBulk) > 0; run.bulk {
+			b.bulk++
+		}
 	}
 	r.host.record(b.take(run), func(err error) {
 		if err == nil { // otherwise the activation ends
@@ -165,6 +175,9 @@ func (b *batcher) finish(run *batchRun, batch ingest.Batch, result ingest.BatchR
 	run.cancel()
 	if b.until = r.cfg.Now().Add(batchingTime); run.stage == kb.PendingKeywordIndex {
 		b.chunking--
+	}
+	if run.bulk {
+		b.bulk--
 	}
 	if errors.Is(err, journal.ErrFenced) {
 		r.Tell(&grain.FenceLost{Fence: r.Fence()})

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -102,7 +104,7 @@ func (f *fleet) grow(ctx context.Context, n int, capped bool) error {
 			if m.cap, err = newCPUCap(fmt.Sprintf("granary-bench-%d-%s", os.Getpid(), m.name)); err != nil {
 				return err
 			}
-			if err := m.cap.hold(m.cmd.Process.Pid); err != nil {
+			if err := m.cap.hold(m.process.PID()); err != nil {
 				return err
 			}
 		}
@@ -192,12 +194,7 @@ func (f *fleet) idle(ctx context.Context) (float64, error) {
 }
 
 func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d): // the length of a measurement
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return ctxtime.Sleep(ctx, d) // the length of a measurement
 }
 
 // limit sets the share of each process.
@@ -214,7 +211,7 @@ func (f *fleet) limit(share float64) error {
 // cpu is the CPU time that the nodes have used.
 func (f *fleet) cpu() (sum time.Duration, err error) {
 	for _, m := range f.members {
-		d, err := cpuOfProcess(m.cmd.Process.Pid)
+		d, err := cpuOfProcess(m.process.PID())
 		if err != nil {
 			return 0, err
 		}

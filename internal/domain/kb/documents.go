@@ -2,6 +2,8 @@ package kb
 
 import (
 	"iter"
+	"maps"
+	"slices"
 )
 
 // Documents is the part of a [KB] that holds its documents, with their indexes, totals, expiry and processing
@@ -22,6 +24,8 @@ type Documents struct {
 	tombstones []tombstone       // recently deleted documents, for pagination; not in snapshots
 	retention  Retention
 	expiring   expiries // documents by expiry time
+
+	unindexed map[int64]struct{} // see [Documents.Unindexed]
 }
 
 // View returns the documents as they are now.
@@ -37,9 +41,11 @@ func (ds *Documents) put(old, now *Document) {
 		g := Group{Sample: old}
 		g.add(old, -1)
 		ds.count(g, old.CreatedSeq)
+		ds.countUnindexed(old, -1)
 	}
 	if now != nil {
 		ds.count(groupOf(now), now.CreatedSeq)
+		ds.countUnindexed(now, 1)
 	}
 	ds.schedule(old, now)
 }
@@ -123,4 +129,28 @@ func (d *Document) liveChunks() int64 {
 		return 0
 	}
 	return int64(d.Live.Chunks)
+}
+
+// IsIndexed reports whether a document is READY, and the search index has the fields of its newest version.
+func (d *Document) IsIndexed() bool {
+	l, c := d.Live, &d.Content
+	return d.State == StateReady && l != nil && l.Chunks > 0 && l.Version == d.Version && c.MediaType != "" &&
+		l.MediaType == c.MediaType && l.Language == c.Language && l.Title == c.Title && l.Date.Equal(c.Date)
+}
+
+// Unindexed returns the CreatedSeq of the documents that fail [Document.IsIndexed], in no order.
+func (ds *Documents) Unindexed() []int64 { return slices.Collect(maps.Keys(ds.unindexed)) }
+
+func (ds *Documents) countUnindexed(d *Document, by int32) {
+	switch {
+	case d.IsIndexed():
+	case by < 0 && len(ds.unindexed) == 1:
+		ds.unindexed = nil
+	case by < 0:
+		delete(ds.unindexed, d.CreatedSeq)
+	case ds.unindexed == nil:
+		ds.unindexed = map[int64]struct{}{d.CreatedSeq: {}}
+	default:
+		ds.unindexed[d.CreatedSeq] = struct{}{}
+	}
 }

@@ -86,7 +86,9 @@ func (d *Document) shape(into *scratch) *Document {
 		s.ExpireAt = time.Unix(1, 0).UTC()
 	}
 	if d.Live != nil {
-		s.Live.Chunks = min(d.Live.Chunks, 1)
+		if s.Live.Chunks = min(d.Live.Chunks, 1); !d.IsIndexed() {
+			s.Live.Version = -1
+		}
 	}
 	return s
 }

@@ -88,7 +88,7 @@ func TestALargeTableBehavesLikeAList_N5_INV12(t *testing.T) {
 		}
 		checkView(t, before, wantBefore)
 		totals := func(k *KB) string {
-			return fmt.Sprint(k.Documents.counts, k.Documents.bytes, k.Documents.chunks, k.Documents.batches["b1"].counts, k.Access.state.inUse["hr"].documents)
+			return fmt.Sprint(k.Documents.counts, len(k.Documents.unindexed), k.Documents.bytes, k.Documents.chunks, k.Documents.batches["b1"].counts, k.Access.state.inUse["hr"].documents)
 		}
 		restored, _ := pagedCopy(t, k, store)
 		if checkView(t, restored.Documents.View(), want); totals(restored) != totals(k) {

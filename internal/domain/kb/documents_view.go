@@ -111,7 +111,7 @@ func (v View) Except(created []int64) iter.Seq[*Document] {
 type Group struct {
 	// Sample has what they share: state, error, access rule, connector, batch, archive, media types, languages, and the
 	// models of each generation. It also shows whether they have searchable chunks, a tenant file, an expiry of their own,
-	// previous versions or guards. Do not keep it, or read its other fields.
+	// previous versions or guards, and [Document.IsIndexed]. Do not keep it, or read its other fields.
 	Sample *Document
 	Totals
 }

@@ -124,6 +124,9 @@ func (k *KB) restorePages(names []string, read func(name string) ([]byte, error)
 	}
 	t.share() // a change must copy the page, which resets saved
 	t.indexKeys()
+	for d := range k.Documents.Where(func(d *Document) bool { return !d.IsIndexed() }) {
+		k.Documents.countUnindexed(d, 1)
+	}
 	k.Documents.reschedule()
 	return nil
 }
