@@ -95,7 +95,8 @@ func (l *loader) readShards(ctx context.Context) error {
 		}
 		if len(b.Append) == search.MaxMergeSegments || i == len(shards)-1 { // so that one merge takes them all
 			l.engine.Touch()
-			if err := l.engine.Apply(b); err != nil {
+			// Merges run only if memory is short. They halve the size of shards, so the load must not outrun them.
+			if err := cmp.Or(l.engine.AwaitMerges(ctx), l.engine.Apply(b)); err != nil {
 				return err
 			}
 			b.Append = nil

@@ -35,6 +35,11 @@ func mostlyDead(s *segView) bool {
 // They resume with the next change.
 func (x *Index) DeferMerges(deferred bool) { x.deferred.Store(deferred) }
 
+// AwaitMerges waits until no merge is running. Errors are those of [Index.Compact].
+func (x *Index) AwaitMerges(ctx context.Context) error {
+	return x.runExclusive(ctx, func() error { return nil })
+}
+
 // nextMerge returns the segments to merge next, or nil if there are none.
 func (x *Index) nextMerge() []segView {
 	v := x.View()
