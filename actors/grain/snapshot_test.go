@@ -40,7 +40,7 @@ func TestStoppingManyGrainsTimesOutNoSnapshot_P5(t *testing.T) {
 		var grains sync.WaitGroup
 		for range 1000 { // twice as many as the store can save in time
 			grains.Go(func() {
-				(&Core{cfg: cfg}).saveIfTime(journal.Fence{}, journal.Snapshot{}, func() ([]byte, error) { return nil, nil })
+				(&Core{cfg: cfg}).saveIfTime(journal.Fence{}, journal.Snapshot{}, &Frozen{Encode: func() ([]byte, error) { return nil, nil }})
 			})
 		}
 		grains.Wait()

@@ -26,7 +26,7 @@ func listDocuments(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	var q *kbread.Query
 	g.asCaller(m, func() {
 		if l = newLister(g); slow {
-			l.Docs, l.State = g.kb.Documents.View(), g.ensureWork().progress.frozenStates()
+			l.State = g.ensureWork().progress.frozenStates()
 		}
 		if err == nil {
 			q, err = kbread.NewQuery(g.kb, r, filter)

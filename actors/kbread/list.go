@@ -90,9 +90,9 @@ func (q *Query) InCreationOrder(docs kb.View) iter.Seq[*kb.Document] {
 		first = max(first, min(q.after.Created, last-1)+1)
 	}
 	if q.order.Descending { // also for a sort: values often rise with time, and it is fastest if the best come first
-		return docs.Between(first, last).Backward
+		return docs.Between(first, last).ScanBackward
 	}
-	return docs.Between(first, last).All
+	return docs.Between(first, last).Scan
 }
 
 // List returns a page of documents. If ctx ends, a page with a filter expression or from the index is incomplete.
@@ -112,7 +112,7 @@ func (l *Lister) List(ctx context.Context, q *Query) Page {
 	}
 	out := l.page(q, candidates, listed)
 	if q.request.GetCount() {
-		out.StateCounts = l.countStates(l.Docs.Between(q.first, math.MaxInt64).All, listed)
+		out.StateCounts = l.countStates(l.Docs.Between(q.first, math.MaxInt64).Scan, listed)
 	}
 	return out
 }
@@ -126,7 +126,7 @@ func (l *Lister) page(q *Query, candidates iter.Seq[*kb.Document], listed func(*
 		case skip > 0:
 			skip--
 		case len(out.Documents) < size:
-			out.Documents = append(out.Documents, d)
+			out.Documents = append(out.Documents, l.Docs.Get(d.ID)) // a scan reuses d
 		default:
 			out.NextPageToken = q.tokenAfter(out.Documents[size-1])
 			return out

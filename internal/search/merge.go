@@ -103,16 +103,12 @@ func (m *merger) mergeNames() {
 type cursor struct {
 	source, term int
 	text         []byte
-	head         uint64 // prefixKey of text
 	prefix       uint64 // prefixKey of text, which decides most comparisons
 }
 
 func (c *cursor) before(o *cursor) bool {
 	if c.prefix != o.prefix {
 		return c.prefix < o.prefix
-	}
-	if c.head != o.head {
-		return c.head < o.head
 	}
 	order := bytes.Compare(c.text, o.text)
 	return order < 0 || order == 0 && c.source < o.source
@@ -184,7 +180,6 @@ func (m *merger) advance(h []cursor) []cursor {
 	d := &m.segs[c.source].seg.terms
 	if c.term++; c.term < d.len() {
 		c.text = d.term(c.term)
-		c.head = prefixKey(c.text)
 		c.prefix = prefixKey(c.text)
 	} else {
 		h[0] = h[len(h)-1]

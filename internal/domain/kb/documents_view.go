@@ -83,11 +83,12 @@ func (v View) Scan(yield func(*Document) bool) {
 	v.rows(func(p *page, r row) bool { return yield(p.document(r, s)) })
 }
 
-// Backward visits the documents, the newest first.
-func (v View) Backward(yield func(*Document) bool) {
+// ScanBackward is [View.Scan] with the newest document first.
+func (v View) ScanBackward(yield func(*Document) bool) {
+	s := new(scratch)
 	for _, p := range slices.Backward(v.pages) {
 		for _, r := range slices.Backward(v.rowsIn(p)) {
-			if !yield(p.document(r, nil)) {
+			if !yield(p.document(r, s)) {
 				return
 			}
 		}
