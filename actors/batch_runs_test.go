@@ -193,3 +193,17 @@ func TestBatchesKeepTheLimitOfVectorOperations_N5_B4(t *testing.T) {
 		c.wantNotes(0, 50)
 	})
 }
+
+func TestASingleUploadDoesNotWaitForRunningBatches_N5_K5(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 40)()
+		c.wantNotes(0, 40)
+		defer w.faults.stall("AddAttempts")()
+		c.mustChangeMany(&batchChange{Action: granaryv1.DocumentAction_DOCUMENT_ACTION_REPROCESS, Filter: &granaryv1.DocumentFilter{}}, 40, 0)
+		time.Sleep(time.Second)
+		c.mustAdd("single", "swordfish")
+		c.foundWithin(time.Second, "swordfish", "single@1")
+	})
+}

@@ -2,12 +2,15 @@ package kbgrain
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"iter"
 	"maps"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/actors/kbread"
 	"granary.dev/granary/actors/retrieval"
@@ -20,7 +23,7 @@ import (
 // of its document, which can be large.
 const (
 	maxChangedDocuments  = 500
-	maxExaminedDocuments = 10_000
+	maxSelectedDocuments = 100_000 // including those that are skipped
 	maxChangedBytes      = 2 << 20
 )
 
@@ -94,32 +97,70 @@ func (g *kbGrain) decideBatchDelete(m *nodev1.KnowledgeBaseCall) (decision, erro
 	}}, err
 }
 
-// decideBatchChange applies one action to the next page of selected documents, in order of creation.
-func (g *kbGrain) decideBatchChange(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	r := m.GetBatchChange()
-	if err := g.kb.Exists(); err != nil {
-		return decision{}, err
-	}
-	lister := newLister(g)
-	q, err := kbread.NewQuery(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()}, nil)
-	if err != nil {
-		return decision{}, err
-	}
+// changeBatch applies one action to the next page of selected documents, in order of creation. They are looked for off
+// the mailbox, and checked again when the change is decided.
+func changeBatch(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
+		var s batchSelection
+		var err error
+		g.asCaller(m, func() { s, err = newBatchSelection(g, m) })
+		var candidates []int64
+		g.ensureWork().lookups.run(c, func(context.Context) error {
+			if err != nil { // the decision reports it
+				return err
+			}
+			for d := range s.rest {
+				if !s.has(d) {
+					continue
+				}
+				if candidates = append(candidates, d.CreatedSeq); len(candidates) > maxSelectedDocuments {
+					break
+				}
+			}
+			return nil
+		}, func(error) {
+			g.write(c, m, func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
+				return decideBatchChange(g, m, candidates)
+			})
+		})
+	})
+}
+
+// batchSelection is what a batch change selects for its caller. One goroutine may use it, also off the mailbox.
+type batchSelection struct {
+	rest iter.Seq[*kb.Document] // all documents from the page token on
+	has  func(*kb.Document) bool
+}
+
+func newBatchSelection(g *kbGrain, m *nodev1.KnowledgeBaseCall) (batchSelection, error) {
+	r, lister := m.GetBatchChange(), newLister(g)
+	q, tokenErr := kbread.NewQuery(g.kb, &granaryv1.ListDocumentsRequest{PageToken: r.GetPageToken()}, nil)
 	filter, err := retrieval.ParseDocumentFilter(r.GetFilter().GetExpression(), m.GetHeader())
+	if err := cmp.Or(g.kb.Exists(), tokenErr, err); err != nil {
+		return batchSelection{}, err
+	}
+	lister.State = g.ensureWork().progress.frozenStates()
+	selected := lister.Select(r)
+	return batchSelection{q.InCreationOrder(lister.Docs), func(d *kb.Document) bool { return selected(d) && kbread.MatchesFilter(filter, d) }}, nil
+}
+
+// decideBatchChange takes the CreatedSeq of the candidates.
+func decideBatchChange(g *kbGrain, m *nodev1.KnowledgeBaseCall, candidates []int64) (decision, error) {
+	s, err := newBatchSelection(g, m)
 	if err != nil {
 		return decision{}, err
+	}
+	r, docs, out := m.GetBatchChange(), g.kb.Documents.View(), &granaryv1.BatchChangeDocumentsResponse{}
+	if len(candidates) > maxSelectedDocuments {
+		out.NextPageToken = wire.FormatPageToken("d", candidates[maxSelectedDocuments])
 	}
 	edit := kb.MetadataEdit{Remove: r.GetRemoveMetadata()}
 	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
-	selected, out := lister.Select(r), &granaryv1.BatchChangeDocumentsResponse{}
 	var events []kb.Event
-	var bytes, examined int
-	for d := range q.InCreationOrder(lister.Docs) {
-		if examined++; examined > maxExaminedDocuments {
-			out.NextPageToken = wire.FormatPageToken("d", d.CreatedSeq-1)
-			break
-		}
-		if !selected(d) || !kbread.MatchesFilter(filter, d) {
+	var bytes int
+	for _, seq := range candidates {
+		d := docs.At(seq)
+		if d == nil || !s.has(d) {
 			continue
 		}
 		if out.GetChangedCount() == maxChangedDocuments || bytes > maxChangedBytes {

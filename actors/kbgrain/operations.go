@@ -70,7 +70,7 @@ var operations = map[reflect.Type]*operation{
 	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): {kindWrite, countsAsUse, decided((*kbGrain).decideReprocessDocument)},
 	key[nodev1.KnowledgeBaseCall_CancelDocument]():    {kindWrite, noUse, decided((*kbGrain).decideCancelDocument)},
 	key[nodev1.KnowledgeBaseCall_DeleteDocument]():    {kindWrite, countsAsUse, decided((*kbGrain).decideDeleteDocument)},
-	key[nodev1.KnowledgeBaseCall_BatchChange]():       {kindWrite, countsAsUse, decided((*kbGrain).decideBatchChange)},
+	key[nodev1.KnowledgeBaseCall_BatchChange]():       {kindWrite, countsAsUse, changeBatch},
 	key[nodev1.KnowledgeBaseCall_BatchCancel]():       {kindWrite, noUse, decided((*kbGrain).decideBatchCancel)},
 	key[nodev1.KnowledgeBaseCall_BatchDelete]():       {kindWrite, countsAsUse, decided((*kbGrain).decideBatchDelete)},
 	key[nodev1.KnowledgeBaseCall_DropFile]():          {kindWrite, noUse, decided((*kbGrain).decideDropFile)},

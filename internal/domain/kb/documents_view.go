@@ -209,6 +209,14 @@ func (v View) find(kind int, key string) (d *Document) {
 // Get returns a document, or nil.
 func (v View) Get(id string) *Document { return v.find(keyID, id) }
 
+// At returns the document with a CreatedSeq, or nil.
+func (v View) At(created int64) *Document {
+	for d := range v.Between(created, created).All {
+		return d
+	}
+	return nil
+}
+
 // Cursor looks up many documents without allocating, fastest in order of creation. Its results are those of [View.Scan].
 type Cursor struct {
 	view    View
