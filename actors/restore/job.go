@@ -57,7 +57,8 @@ type Config struct {
 	Models []string
 	// DefaultTier applies to a tenant that has none of its own.
 	DefaultTier settings.Tier
-	// BringBack names the items to restore although they were erased or revoked since; "*" means all.
+	// BringBack names the items to restore although they were erased or revoked since; "*" means all,
+	// and "*/metadata" the metadata of all documents.
 	BringBack []string
 	// AcceptsKey reports whether this server issued an API key id for the target tenant.
 	AcceptsKey func(id string) bool

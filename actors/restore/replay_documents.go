@@ -27,13 +27,15 @@ func (r replayer) repeatInKnowledgeBase(ctx context.Context, id, item string, ca
 	})
 }
 
-// replayKnowledgeBase deletes documents, narrows their rules, and erases feedback.
+// replayKnowledgeBase changes metadata, deletes documents and drafts, narrows rules, and erases feedback.
 func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
 	id, deleted := journal.Identity{Kind: grain.KindKB, Tenant: r.tenant(), ID: name}, make(map[string]time.Time)
 	var feedback []int64
-	var last time.Time
+	var last, lastAdded time.Time
 	common, err := r.eachMissed(ctx, id, func(at time.Time, e kb.Event) {
 		switch last = at; e := e.(type) {
+		case *kb.DocumentAdded:
+			lastAdded = at
 		case *kb.DocumentDeleteRequested:
 			deleted[e.ID] = at
 		case *kb.FeedbackErased:
@@ -44,10 +46,14 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
 		return err
 	}
 	present, err := r.readKnowledgeBase(ctx, r.To, name)
-	newer, newerErr := r.readKnowledgeBase(ctx, r.From, name)
-	if present == nil || newer == nil {
-		return cmp.Or(err, newerErr)
+	if present == nil {
+		return err
 	}
+	newer, metadata, err := r.readNewer(ctx, r.From, present, common)
+	if newer == nil {
+		return err
+	}
+	r.replayMetadata(ctx, present, metadata)
 	for d := range present.Documents.All {
 		item, now := wire.DocumentName(name, d.ID), newer.Document(d.ID)
 		switch {
@@ -61,12 +67,29 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
 			}
 		}
 	}
+	err = r.deleteDrafts(ctx, name, lastAdded)
 	for _, seq := range feedback {
 		if seq <= common {
 			err = cmp.Or(err, r.eraseFeedback(ctx, id, seq))
 		}
 	}
 	return cmp.Or(err, ctx.Err())
+}
+
+// deleteDrafts deletes the drafts that may have been committed since the backup. They would keep the text of
+// documents that were then erased or restricted.
+func (r replayer) deleteDrafts(ctx context.Context, name string, lastAdded time.Time) error {
+	if lastAdded.IsZero() {
+		return nil
+	}
+	reply, err := r.askKnowledgeBase(ctx, name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: &granaryv1.ListDraftsRequest{}}})
+	for _, draft := range reply.GetDrafts().GetDrafts() {
+		if draft.GetCreateTime().AsTime().Before(lastAdded) {
+			r.repeatInKnowledgeBase(ctx, name, draft.GetName(), &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDraft{
+				DeleteDraft: &granaryv1.DeleteDraftRequest{Name: draft.GetName()}}})
+		}
+	}
+	return err
 }
 
 func setRuleCall(document string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall {

@@ -21,7 +21,9 @@ import (
 
 // withhold reports whether an erased or revoked item stays so, and then lists it in the result.
 func (j *job) withhold(name string) bool {
-	if slices.Contains(j.BringBack, "*") || slices.Contains(j.BringBack, name) {
+	if slices.ContainsFunc(j.BringBack, func(item string) bool {
+		return item == "*" || item == name || item == "*"+metadataSuffix && isMetadataItem(name)
+	}) {
 		return false
 	}
 	j.mu.Lock()
@@ -121,24 +123,31 @@ func (j *job) keepRevoked(ctx context.Context, source *tenant.Tenant) error {
 	return err
 }
 
-// reapply deletes the documents that were erased since the backup, and narrows the rules that were narrowed. The
+// reapply deletes the documents that were erased since the backup, narrows rules, and repeats changes of metadata. The
 // knowledge base is still invisible, and its grain erases the documents when it loads.
 func (c *copier) reapply(ctx context.Context) error {
 	var present *kb.KB
+	var metadata kb.MetadataChanges
 	continues, err := c.continues(ctx, c.from)
 	if continues {
-		present, err = c.readKnowledgeBase(ctx, c.To, c.from.ID)
+		present, metadata, err = c.readNewer(ctx, c.To, c.source, c.source.Revision())
 	}
 	if err != nil {
 		return err
 	}
 	if present == nil {
-		c.warn("Knowledge base %s no longer exists here, so access rules that were narrowed since the backup are not known. Set them again.", c.from.ID)
+		c.warn("Knowledge base %s no longer exists here, so changes of access rules and metadata since the backup are not known. Set them again.", c.from.ID)
+	} else {
+		c.warnOfOmittedMetadata(c.source, present, metadata)
 	}
 	origin := c.origin()
 	for d := range c.source.Documents.All { // members of archives have receipts and rules of their own
 		if e := c.changeSince(c.state.Document(d.ID), present); e != nil {
 			err = c.add(origin, e)
+		}
+		if is, ok := metadata[d.ID]; ok && err == nil && c.state.Document(d.ID).State != kb.StateDeleting &&
+			c.withhold(wire.DocumentName(c.from.ID, d.ID)+metadataSuffix) {
+			err = c.add(origin, &kb.DocumentUpdated{ID: d.ID, Description: is})
 		}
 		if err == nil && len(c.pending.Events) >= grain.MaxBatchEvents {
 			err = c.flush(ctx)

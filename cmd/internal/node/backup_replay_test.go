@@ -16,9 +16,14 @@ import (
 
 func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T) {
 	t.Parallel()
+	t.Run("embedded", func(t *testing.T) { testReplay(t, "", "--data", t.TempDir()) })
+	t.Run("postgres", func(t *testing.T) { testReplay(t, pg.Database(t), "--store", pg.EmptyDatabase(t)) })
+}
+
+func testReplay(t *testing.T, original, targetFlag, target string) {
 	const docs = "knowledgeBases/farm/documents/"
 	w, ctx, model := newBackupWorld(t), t.Context(), answertest.Start(t, "")
-	s := w.start("", answeredBy(model))
+	s := w.start(original, answeredBy(model))
 	w.populate(s)
 	s.CreateKB(t, "barn")
 	w.admin(s, "erased").CreateKB(t, "secrets")
@@ -33,9 +38,15 @@ func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T
 	w.must(user.Search.GiveFeedback(ctx, &v1.GiveFeedbackRequest{KnowledgeBase: "farm", Feedback: &v1.Feedback{Kind: v1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "sick leave"}}))
 	model.Say("In a silo [1].")
 	w.must(ask(ctx, user, &v1.AskRequest{KnowledgeBase: "farm", Question: "Where is grain kept?", Store: true}))
+	draft := ok(s.Drafts.CreateDraft(ctx, &v1.CreateDraftRequest{Parent: "farm"}))(t).GetDraft().GetName()
+	w.must(s.Drafts.AddDraftSource(ctx, &v1.AddDraftSourceRequest{Parent: draft, Spec: &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: "plan"},
+		Source: &v1.AddDraftSourceRequest_Text{Text: "Sell the mill."}}))
 	older := w.create(s)
 
-	for _, id := range []string{"mill", "tractor"} {
+	w.must(s.Drafts.CommitDraft(ctx, &v1.CommitDraftRequest{Name: draft}))
+	w.setAudience(s, docs+"silo", "staff")
+	w.admin(s, "suspended").AddText(t, "secrets", "note", "Added after the backup.")
+	for _, id := range []string{"mill", "tractor", "plan"} {
 		w.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + id}))
 	}
 	w.must(s.Documents.UpdateDocument(ctx, &v1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
@@ -51,17 +62,17 @@ func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T
 	w.must(s.Operator.Admin.SuspendTenant(ctx, &v1.SuspendTenantRequest{Name: "suspended"}))
 	w.must(s.Operator.Admin.DeleteTenant(ctx, &v1.DeleteTenantRequest{Name: "erased", UndeleteFor: durationpb.New(0)}))
 	nodetest.Await(t, "the tenant is erased", func() bool { return s.Logged("tenant erased") })
-	newer, ledger, data := w.create(s), filepath.Join(t.TempDir(), "ledger"), t.TempDir()
+	newer, ledger := w.create(s), filepath.Join(t.TempDir(), "ledger")
 	w.run(s, "create", "--ledger", ledger)
 	if out := w.run(s, "replay", older, "--yes"); strings.Contains(out, "tenants/") {
 		t.Errorf("an older backup changed something: %s", out)
 	}
 	w.expectFailure(s, "is a ledger", "restore", ledger, "--kb", "farm", "--as", "copy")
-	w.expectFailure(nil, "is a ledger", "restore", ledger, "--data", data, "--master-key-file", w.masterKey)
+	w.expectFailure(nil, "is a ledger", "restore", ledger, targetFlag, target, "--master-key-file", w.masterKey)
 	w.expectFailure(w.start(""), "another store", "replay", ledger)
 
-	w.run(nil, "restore", older, "--data", data, "--master-key-file", w.masterKey)
-	s = w.start(data)
+	w.run(nil, "restore", older, targetFlag, target, "--master-key-file", w.masterKey)
+	s = w.start(target)
 	s.Settle(t, s.AddText(t, "farm", "later", "Added after the restore.").GetName())
 	bind("dave", "editor")
 	listed := w.run(s, "replay", newer)
@@ -76,6 +87,12 @@ func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T
 		return keyErr != nil && tenantErr != nil && s.Logged("tenant erased")
 	})
 	w.awaitReceipts(s.Clients, 5)
+	if _, err := s.Drafts.GetDraft(ctx, &v1.GetDraftRequest{Name: draft}); err == nil {
+		t.Error("a draft has the text of an erased document")
+	}
+	if d := s.Settle(t, docs+"silo"); d.GetMetadata()["audience"] != "staff" {
+		t.Errorf("the metadata is that of the older backup: %v", d)
+	}
 	var left []string
 	for _, d := range ok(nodetest.Dial(t, s.URL, w.apiKey).Documents.ListDocuments(ctx, &v1.ListDocumentsRequest{Parent: "farm"}))(t).GetDocuments() {
 		left = append(left, d.GetDisplayName())
@@ -93,4 +110,48 @@ func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T
 		t.Errorf("a second replay lists more than the tractor: %s", out)
 	}
 	w.expectAuditVerifies(s.Clients)
+}
+
+func (w *backupWorld) setAudience(s *nodetest.Server, document, audience string) {
+	w.must(s.Documents.UpdateDocument(w.Context(), &v1.UpdateDocumentRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}},
+		Document: &v1.Document{Name: document, Metadata: map[string]string{"audience": audience}}}))
+}
+
+func TestARestoredTextHasItsLastMetadata_M4(t *testing.T) {
+	t.Parallel()
+	const docs = "knowledgeBases/farm/documents/"
+	w, ctx := newBackupWorld(t), t.Context()
+	s := w.start("")
+	s.CreateKB(t, "farm")
+	put := func(id, text, audience string) {
+		w.must(s.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{Source: &v1.CreateDocumentRequest_Text{Text: text + " of grain: " + id},
+			Spec: &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: id, DisplayName: id, Metadata: map[string]string{"audience": audience}}}))
+		s.Settle(t, docs+id)
+	}
+	for id, audience := range map[string]string{"kept": "all", "hidden": "all", "redacted": "all", "metadata": "all", "secret": "staff"} {
+		put(id, "Prices", audience)
+	}
+	path := w.create(s)
+	w.setAudience(s, docs+"hidden", "staff")
+	w.setAudience(s, docs+"redacted", "staff")
+	put("redacted", "Kinds", "all")
+	put("secret", "Kinds", "all")
+	w.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + "metadata"}))
+	w.awaitReceipts(s.Clients, 1)
+
+	out := w.run(s, "restore", path, "--kb", "farm", "--as", "copy")
+	if !strings.Contains(out, docs+"hidden/metadata") || !strings.Contains(out, "than the restored one: 2") {
+		t.Errorf("the restore does not list the changes of metadata: %s", out)
+	}
+	w.run(s, "restore", path, "--kb", "farm", "--as", "undone", "--bring-back", "*/metadata")
+	for base, want := range map[string]string{"copy": "kept", "undone": "hidden kept redacted"} {
+		visitor := mint(t, s.URL, s.Clients, &v1.TokenScope{KnowledgeBases: []string{base}, Filter: `metadata.audience = "all"`})
+		var found []string
+		for _, hit := range ok(visitor.Search.Search(ctx, &v1.SearchRequest{KnowledgeBase: base, Query: "grain"}))(t).GetHits() {
+			found = append(found, filepath.Base(hit.GetDocument()))
+		}
+		if slices.Sort(found); strings.Join(found, " ") != want {
+			t.Errorf("%s: a visitor finds %v, want %s", base, found, want)
+		}
+	}
 }

@@ -54,6 +54,16 @@ func TestAnArchiveWidensOnlyConfirmedMembersWithoutARuleOfTheirOwn_M4(t *testing
 	}
 }
 
+func TestNewTextOfAnOpenedMemberGetsTheRuleOfItsArchive_M4(t *testing.T) {
+	f := newRuleFixture(t)
+	f.put("export", "zip1", f.only("user:ada"), nil)
+	f.expandFiles("opened", "1")
+	f.setAccess("opened", f.only(Everyone))
+	f.put("export", "zip2", f.only("user:bob"), nil)
+	f.expandFiles("opened", "2")
+	f.wantReaders("opened", 2, "bob")
+}
+
 func TestAnArchiveDoesNotReachAHiddenMember_M4(t *testing.T) {
 	f := newRuleFixture(t)
 	f.put("export", "zip", nil, nil)

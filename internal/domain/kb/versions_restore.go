@@ -129,3 +129,58 @@ func (d *Document) matchesContent(was *Document, input *Input) bool {
 	}
 	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.MediaType == d.MediaType && input.Chunking.Equal(d.Chunking)
 }
+
+// MetadataChanges has, by document id, the name and metadata that the texts of a backup were given after it. A scoped
+// token's filter reads them, so a restore repeats them. Those of another version must not open the backup's text.
+type MetadataChanges map[string]Description
+
+// Observe repeats for a restored document what one later event has changed. It accepts nil documents.
+func (c MetadataChanges) Observe(restored, before, after *Document) {
+	now, ok := restored.descriptionIn(after)
+	if !ok {
+		return
+	}
+	original, _ := restored.descriptionIn(restored)
+	is, changed := c[restored.ID]
+	if !changed {
+		is = original
+	}
+	was, ok := restored.descriptionIn(before)
+	if !ok { // the text has returned
+		was = is
+	}
+	if was.Name != now.Name {
+		is.Name = now.Name
+	}
+	merged := (&Document{Metadata: is.Metadata, Types: is.Types}).following(was, now)
+	is.Metadata, is.Types = merged.Metadata, merged.Types
+	if c[restored.ID] = is; is.same(original) || is.same(restored.description()) {
+		delete(c, restored.ID)
+	}
+}
+
+// Omits reports whether the document has other metadata now, which came with a version that the restore lacks.
+func (c MetadataChanges) Omits(restored, now *Document) bool {
+	is, changed := c[restored.ID]
+	if !changed {
+		is = restored.description()
+	}
+	return (now.Refetch || now.Source.SHA256 != restored.Source.SHA256) && !is.sameMetadata(now.description())
+}
+
+// descriptionIn returns the description that o, the same document at another time, has for the text that d serves or
+// is about to serve. It reports false if o has another text.
+func (d *Document) descriptionIn(o *Document) (Description, bool) {
+	if d == nil || o == nil || o.State == StateDeleting {
+		return Description{}, false
+	}
+	sameSource := d.Source.SHA256 == o.Source.SHA256 && d.Refetch == o.Refetch
+	if d.State.Pending() || d.Live == nil || o.Live == nil || !d.servesOlderText() && !o.servesOlderText() {
+		return o.description(), sameSource
+	}
+	is := o.servedDescription()
+	if served := o.guards().Served; served != nil {
+		is.Name = served.Name
+	}
+	return is, d.Live.Blob == o.Live.Blob
+}

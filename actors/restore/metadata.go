@@ -1,0 +1,99 @@
+package restore
+
+import (
+	"context"
+	"path"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/internal/domain/event"
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// A change of metadata can hide a document from a scoped token. The server does not know the filters of those
+// tokens, so it treats every change as a revocation.
+
+const (
+	metadataSuffix = "/metadata"
+	maxExamples    = 10 // documents that a warning names
+)
+
+// isMetadataItem tells a document's metadata from an item whose id is "metadata".
+func isMetadataItem(name string) bool {
+	const pattern = "knowledgeBases/*/documents/*" + metadataSuffix
+	restored, _ := path.Match(pattern, name)
+	replayed, _ := path.Match("tenants/*/"+pattern, name)
+	return restored || replayed
+}
+
+// readNewer is [job.readKnowledgeBase] for a journal that shares its events up to common with a restored knowledge
+// base. It uses no snapshot, because the last metadata of a replaced text is only in the events.
+func (j *job) readNewer(ctx context.Context, store Store, restored *kb.KB, common int64) (*kb.KB, kb.MetadataChanges, error) {
+	id := journal.Identity{Kind: grain.KindKB, Tenant: j.SourceTenant, ID: restored.ID()}
+	owner, err := store.Owner(ctx, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	newer, changes := kb.New(id.ID), kb.MetadataChanges{}
+	newer.ResetTo(owner.Erased)
+	err = replay(ctx, store, id, journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}, func(e journal.Event) error {
+		decoded, err := event.Decode(e.Type, e.Data)
+		if err != nil {
+			return err
+		}
+		document := kb.Subject(decoded)
+		before := newer.Document(document)
+		if err = newer.Apply(e.Seq, e.Time, decoded); e.Seq > common {
+			changes.Observe(restored.Document(document), before, newer.Document(document))
+		}
+		return err
+	})
+	if err != nil || newer.Phase() != kb.PhaseActive || newer.Importing() {
+		return nil, nil, err
+	}
+	return newer, changes, nil
+}
+
+func (j *job) warnOfOmittedMetadata(restored, newer *kb.KB, changes kb.MetadataChanges) {
+	var ids []string
+	for d := range restored.Documents.All {
+		if now := newer.Document(d.ID); now != nil && now.State != kb.StateDeleting && now.Created.Equal(d.Created) && changes.Omits(d, now) {
+			ids = append(ids, d.ID)
+		}
+	}
+	if len(ids) > 0 {
+		j.warn("%s: documents whose later version has other metadata than the restored one: %d (%s). Check them if scoped tokens filter by metadata.",
+			restored.ID(), len(ids), strings.Join(ids[:min(len(ids), maxExamples)], ", "))
+	}
+}
+
+// replayMetadata changes archives first. Their members follow, and are set back, because each has an item of its own.
+func (r replayer) replayMetadata(ctx context.Context, present *kb.KB, changes kb.MetadataChanges) {
+	resets := make(map[string][]*nodev1.KnowledgeBaseCall)
+	for d := range present.Documents.All {
+		if _, ok := changes[d.Archive()]; ok && d.State != kb.StateDeleting {
+			resets[d.Archive()] = append(resets[d.Archive()],
+				setMetadataCall(wire.DocumentName(present.ID(), d.ID), kb.Description{Name: d.Name, Metadata: d.Metadata, Types: d.Types}))
+		}
+	}
+	for _, archives := range []bool{true, false} {
+		for d := range present.Documents.All {
+			if is, ok := changes[d.ID]; ok && d.State != kb.StateDeleting && present.Documents.HasMembers(d.ID) == archives {
+				name := wire.DocumentName(present.ID(), d.ID)
+				r.repeatInKnowledgeBase(ctx, present.ID(), name+metadataSuffix, append([]*nodev1.KnowledgeBaseCall{setMetadataCall(name, is)}, resets[d.ID]...)...)
+			}
+		}
+	}
+}
+
+func setMetadataCall(document string, is kb.Description) *nodev1.KnowledgeBaseCall {
+	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: &granaryv1.UpdateDocumentRequest{
+		Document:   &granaryv1.Document{Name: document, DisplayName: is.Name, Metadata: is.Metadata, TypedMetadata: wire.TypedMetadataProto(is.Metadata, is.Types)},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"display_name", "metadata", "typed_metadata"}}}}}
+}
