@@ -26,6 +26,8 @@ if [ "${1:-}" = short ]; then
 fi
 
 [ "${1:-}" != long ] || export GRANARY_TEST_LONG=1
+timeout=30m
+[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=2h
 
 # install REASON PACKAGE…
 install() {
@@ -141,8 +143,8 @@ log=build/test.log
 # server's sources, so their results are never cached.
 end_to_end() {
 	local status=0
-	go test -vet=off -count 1 -parallel 6 -timeout 30m -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e || status=1
-	go test -vet=off -count 1 -timeout 30m -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e && return $status
+	go test -vet=off -count 1 -parallel 6 -timeout "$timeout" -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e || status=1
+	go test -vet=off -count 1 -timeout "$timeout" -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e && return $status
 }
 set -m # a process group of their own, to which the trap passes ^C
 end_to_end >build/test-e2e.log 2>&1 &
@@ -160,15 +162,13 @@ run() { "$@" 2>&1 | tee -a "$log" || failed=1; }
 
 # packages lists those that have tests, in the order given.
 packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "$@" | grep -v /deploy/e2e; }
-timeout=30m
-[ -z "${GRANARY_TEST_LONG:-}" ] || timeout=2h
 flags=(-vet=off -p 3 -parallel 3 -timeout "$timeout" ${TESTFLAGS:-})
 
 # The driver of key services and the autoscaler are modules of their own.
 run go -C cmd/granary-kms test "${flags[@]}" ./...
 run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
 # The slowest packages start first, so that none is left running alone at the end.
-run go test "${flags[@]}" $(packages ./cmd/internal/node ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
+run go test "${flags[@]}" $(packages ./cmd/internal/{combinations,node} ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
 
 # The race detector makes a test five times slower. The long tier pays that for all packages except those that
 # start no goroutine. The default tier pays it for the concurrent packages, and for the concurrent tests of grains,

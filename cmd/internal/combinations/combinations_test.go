@@ -18,7 +18,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/internal/testsize"
@@ -34,12 +38,17 @@ func isLeftOut(name string) bool {
 	return *without != "" && regexp.MustCompile(*without).MatchString(name)
 }
 
+// concurrency is the number of sequences that run on a store at a time.
+const concurrency = 3
+
 var pg = pgtest.New(pgtest.Options{TCP: true, Migrate: nodetest.Prepare})
 
 func TestMain(m *testing.M) { nodetest.Main(m, pg.Close) }
 
 func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
-	testsize.Large(t)
+	if testing.Short() {
+		t.Skip("starts whole nodes")
+	}
 	sequences, steps := testsize.Of(200, 3), testsize.Of(50, 30)
 	if *seeds > 0 {
 		sequences, steps = *seeds, 50
@@ -50,15 +59,21 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 				testsize.Long(t)
 			}
 			t.Parallel()
-			s, finished := startServer(t, store), 0
+			var delivered sync.Map
+			var finished atomic.Int32
+			var group errgroup.Group // subtests that call t.Parallel keep their nodes in memory until all have ended
+			group.SetLimit(concurrency)
 			for seed := 1; seed <= sequences; seed++ {
-				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-					runSequence(newWorld(t, s, seed), steps)
-					finished++
+				group.Go(func() error {
+					t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+						runSequence(newWorld(t, startServer(t, store == "postgres", &delivered), seed), steps)
+						finished.Add(1)
+					})
+					return nil
 				})
 			}
-			if finished >= 10 && *without == "" { // fewer may miss a route by chance
-				s.checkCoverage(t)
+			if _ = group.Wait(); finished.Load() >= 10 && *without == "" { // fewer may miss a route by chance
+				checkCoverage(t, &delivered)
 			}
 		})
 	}
@@ -99,9 +114,9 @@ func draw(random *rand.Rand, table []operation) operation {
 }
 
 // checkCoverage fails if a route never returned a marker: its request is wrong, and it proves nothing.
-func (s *server) checkCoverage(t *testing.T) {
+func checkCoverage(t *testing.T, delivered *sync.Map) {
 	for _, r := range routes {
-		if !r.neverHasText && !s.delivered[r.name] {
+		if _, ok := delivered.Load(r.name); !ok && !r.neverHasText {
 			t.Errorf("the route %q never returned a marker", r.name)
 		}
 	}

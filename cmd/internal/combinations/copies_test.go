@@ -1,15 +1,13 @@
 package combinations
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
-	backupfile "granary.dev/granary/storage/backup"
 )
 
-// The operations that continue in a copy of the knowledge base. Each deletes the original.
+// An import continues in a copy of the knowledge base, and deletes the original.
 
 const partSize = 512 << 10
 
@@ -35,12 +33,13 @@ func (w *world) moveToNewTenant() {
 	w.setGroup()
 }
 
-// enterImported continues in the imported knowledge base. An archive that was erased with a member is not
-// exported. The model has no members without an archive, so they are then deleted.
+// enterImported continues in the imported knowledge base. An export may omit an archive that had the text of an erased
+// or replaced member. The model has no members without an archive, so they are then deleted.
 func (w *world) enterImported() {
 	w.enter(w.kb)
 	a := w.find(archive, archiveID)
-	if a == nil || !slices.ContainsFunc(w.texts, func(t *text) bool { return t.erased && t.doc != nil && t.doc.kind == member }) ||
+	isGone := func(t *text) bool { return t.doc != nil && t.doc.kind == member && (t.erased || t.doc.version > 1) }
+	if a == nil || !slices.ContainsFunc(w.texts, isGone) ||
 		!w.refused(w.admin.Documents.GetDocument(w.Context(), &granaryv1.GetDocumentRequest{Name: a.name})) {
 		return
 	}
@@ -68,47 +67,4 @@ func (w *world) deleteKB() {
 		w.check(nil, err)
 		return slices.ContainsFunc(res.GetReceipts(), func(r *granaryv1.ErasureReceipt) bool { return r.GetTarget() == w.kbName() })
 	})
-}
-
-// backup is the tenant's part of a backup, and the way back to the model of that time.
-type backup struct {
-	data   []byte
-	rewind func(keepRevoked bool)
-	moved  []*document // a move erases the document at the old path, so a restore withholds it
-}
-
-func (w *world) createBackup() {
-	all := w.send(&reader{token: w.server.Operator.Token}, rpc+"BackupService/StreamBackup", "{}")
-	r, err := backupfile.NewReader(bytes.NewReader(all.data()))
-	w.check(nil, err)
-	var part bytes.Buffer
-	w.check(nil, backupfile.ExtractTenant(&part, r, w.tenant, nil))
-	w.backup = &backup{data: part.Bytes(), rewind: w.snapshot()}
-}
-
-// restoreBackup restores the knowledge base under a new name. What was erased since the backup stays erased.
-// If the original still exists, nobody gets back a text that was taken from them.
-func (w *world) restoreBackup() {
-	exists := pick(w, true, false)
-	if w.note("the original exists: %t", exists); !exists {
-		w.deleteKB()
-	}
-	spec := &granaryv1.RestoreBackupSpec{SourceTenant: w.tenant, SourceKnowledgeBase: w.kb, KnowledgeBase: w.kb + "x"}
-	stream, err := w.server.Operator.Backups.RestoreBackup(w.Context())
-	w.check(nil, err)
-	_ = stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Spec{Spec: spec}})
-	for part := range slices.Chunk(w.backup.data, partSize) {
-		_ = stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Data{Data: part}}) // the response has the error
-	}
-	w.check(stream.CloseAndReceive())
-	if w.backup.rewind(exists); exists {
-		w.deleteKB()
-	}
-	for _, d := range w.backup.moved {
-		w.erase(d)
-	}
-	w.enter(spec.GetKnowledgeBase())
-	// A connector that the backup had would sync a folder that has changed since.
-	w.refused(w.admin.Connectors.DeleteConnector(w.Context(), &granaryv1.DeleteConnectorRequest{Name: w.kbName() + "/connectors/" + spec.GetSourceKnowledgeBase()}))
-	w.forgetConnector()
 }

@@ -66,6 +66,10 @@ func (r *rule) admits(who *reader) bool {
 	return who.role == "admin" || slices.ContainsFunc(r.allow, who.matches) && !slices.ContainsFunc(r.deny, who.matches)
 }
 
+func (r *rule) hasListsOf(o *rule) bool {
+	return slices.Equal(r.allow, o.allow) && slices.Equal(r.deny, o.deny)
+}
+
 func (r *rule) String() string {
 	if r == nil {
 		return "no rule"
@@ -139,6 +143,8 @@ type text struct {
 	erased bool
 	// copied means that a previous version has the same text. That version keeps the rule that it had when it was replaced.
 	copied bool
+	// withdrawn means that a change of metadata has hidden the text from the visitor. A backup does not undo that.
+	withdrawn bool
 	// held has the document's rule from before each later version. A wider rule for new content does not lift it.
 	held []policy
 }
@@ -243,6 +249,9 @@ func (m *model) setRule(d *document, r *rule) {
 
 // setLabel is a deliberate change of a document's metadata. A restore can bring the earlier value back.
 func (m *model) setLabel(d *document, public bool) {
+	if t := d.current; t != nil {
+		t.withdrawn = !public && (t.withdrawn || !slices.Contains(d.label, notVisitor))
+	}
 	d.label = policy{labelRule(public)}
 	for _, t := range m.textsOf(d) {
 		t.label = t.label.or(d.label...)
@@ -268,14 +277,21 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		texts[t] = *t
 	}
 	return func(keepRevoked bool) {
-		present := map[*document]policy{} // any of these may narrow the restored document
+		present := map[*document]policy{}                             // any of these may narrow the restored document
+		if a := m.find(archive, archiveID); a != nil && keepRevoked { // no text records the rules that it had in between
+			present[a] = a.access.frozen().or(nobody)
+		}
 		for _, t := range m.texts {
 			if keepRevoked && t.doc != nil {
 				present[t.doc] = present[t.doc].or(slices.Concat(t.access, t.doc.access).frozen()...)
 			}
 			if saved := texts[t]; saved.doc != nil {
 				if keepRevoked && docs[t.doc].current == t {
-					saved.held = append(slices.Clip(saved.held), t.access.frozen())
+					kept := t.access.frozen()
+					if slices.ContainsFunc(kept, named.hasListsOf) { // nothing was revoked, so the named rule can be widened later
+						kept = kept.or(m.named)
+					}
+					saved.held, saved.label = append(slices.Clip(saved.held), kept), t.label
 				}
 				t.guard, t.held = saved.guard, saved.held
 			} else if t.doc != nil {
@@ -286,6 +302,18 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		for _, d := range m.docs {
 			*d = docs[d]
 			d.access = d.access.or(present[d]...)
+			switch t := d.current; {
+			case !keepRevoked:
+			case t == nil: // no text shows which metadata it gets
+				d.label = policy{unruled, notVisitor}
+			case t.withdrawn:
+				d.label = policy{notVisitor}
+			default:
+				d.label = d.label.or(t.label...)
+			}
+		}
+		for _, t := range m.texts {
+			t.withdrawn = false
 		}
 		*m.named = named
 	}

@@ -3,6 +3,7 @@ package combinations
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 
 	"connectrpc.com/connect/v2"
@@ -24,6 +25,8 @@ var operations = []operation{
 	{"replace", 5, has(plain), (*world).replace},
 	{"records: upsert", 3, nil, (*world).upsertRecords},
 	{"records: set metadata", 1, has(plain), (*world).updateRecords},
+	{"bulk: set metadata", 1, has(plain), (*world).changeMetadataByFilter},
+	{"bulk: erase", 1, has(plain, member), (*world).deleteSeveral},
 	{"failed edition", 2, has(plain), (*world).addFailingEdition},
 	{"pending edition", 2, has(plain), (*world).addPendingEdition},
 	{"set rule", 3, canRestrict(plain), func(w *world) { w.changeRule(plain) }},
@@ -35,6 +38,7 @@ var operations = []operation{
 
 	{"archive: add", 4, nil, (*world).addArchive},
 	{"archive: set rule", 1, canRestrict(archive), func(w *world) { w.changeRule(archive) }},
+	{"archive: set metadata", 1, (*world).hasUploadedArchive, (*world).changeArchiveMetadata},
 	{"archive: set member's rule", 4, canRestrict(member), func(w *world) { w.changeRule(member) }},
 	{"archive: erase member", 1, has(member), func(w *world) { w.delete(member) }},
 	{"archive: erase", 1, (*world).hasUploadedArchive, func(w *world) { w.delete(archive) }},
@@ -61,6 +65,7 @@ var operations = []operation{
 	{"export and import", 1, has(plain, member), (*world).moveToNewTenant},
 	{"backup: create", 2, func(w *world) bool { return w.backup == nil && len(w.docs) > 0 }, (*world).createBackup},
 	{"backup: restore", 1, func(w *world) bool { return w.backup != nil }, (*world).restoreBackup},
+	{"backup: full restore", 1, func(w *world) bool { return w.backup != nil }, (*world).restoreEverything},
 	{"restart", 1, has(plain, member, file), func(w *world) { w.server.Restart(); w.connect() }},
 }
 
@@ -226,6 +231,10 @@ func (w *world) setGroup() {
 		}
 	}
 	w.check(w.admin.Groups.SetGroup(w.Context(), &granaryv1.SetGroupRequest{Group: "ops", Members: members}))
+	w.awaitGroup()
+}
+
+func (w *world) awaitGroup() {
 	for _, r := range w.readers {
 		w.await("the group", func() bool { return r.inOps == w.send(r, rpc+"AccessService/WhoAmI", "{}").contains("group:ops") })
 	}
@@ -264,10 +273,17 @@ func (w *world) commitDraft() {
 
 // askAndStore has each reader start a stored conversation, which the route "follow-up" continues.
 func (w *world) askAndStore() {
+	question, research := "dossier", pick(w, true, false)
+	if research {
+		question = "Open " + path.Base(pick(w, w.docs...).name) + "!"
+	}
+	w.note("%s", question)
 	for _, r := range w.readers {
-		res := w.send(r, rpc+"AskService/Ask", fmt.Sprintf(`{"knowledgeBase": %q, "question": "dossier", "store": true}`, w.kb))
-		w.checkResponse(r, "stored answer", res)
-		r.answer = res.merged().AnswerID
+		res := w.send(r, rpc+"AskService/Ask", fmt.Sprintf(`{"knowledgeBase": %q, "question": %q, "research": %t, "store": true}`, w.kb, question, research))
+		w.checkResponse(r, "answer to store", res)
+		for _, id := range res.values("answerId") {
+			r.answer = cmp.Or(string(id), r.answer)
+		}
 	}
 }
 
@@ -309,7 +325,7 @@ func (w *world) restoreRevision() {
 	}
 	for _, t := range w.texts {
 		if t.doc != nil {
-			t.doc.guard, t.copied = t.doc.or(t.guard), true
+			t.doc.guard, t.copied, t.withdrawn = t.doc.or(t.guard), true, false
 		}
 	}
 }

@@ -4,10 +4,11 @@ import (
 	"archive/tar"
 	"archive/zip"
 	"bytes"
-	"encoding/json"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ var routes = []route{
 	{name: "hybrid search", sampled: true, path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "filed dossier", "explain": true, "neighbours": 1}`},
 	{name: "typo correction", sampled: true, path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "{typo}", ` + keyword + `}`},
 	{name: "point-in-time search", path: rpc + "SearchService/Search", body: `{"knowledgeBase": "{kb}", "query": "dossier", "asOfRevision": {revision}, ` + keyword + `}`},
+	{name: "search explanation", sampled: true, path: rpc + "SearchService/ExplainSearch", body: `{"knowledgeBase": "{kb}", "query": "dossier"}`, neverHasText: true},
+	{name: "facets", sampled: true, path: rpc + "SearchService/ListFacets", body: `{"knowledgeBase": "{kb}", "words": "dossier", "maxDocuments": 20}`, neverHasText: true},
 	{name: "suggestions", sampled: true, path: rpc + "SearchService/Suggest", body: `{"knowledgeBase": "{kb}", "query": "qx"}`, neverHasText: true},
 	{name: "answer", sampled: true, path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "dossier"}`},
 	{name: "follow-up", path: rpc + "AskService/Ask", body: `{"knowledgeBase": "{kb}", "question": "And then?", "previousAnswerId": "{answer}"}`},
@@ -80,7 +83,7 @@ func (w *world) requests(rt route, r *reader, values map[string]string, docs []*
 	}
 	for _, d := range docs {
 		hasSecret := d.kind == archive || slices.ContainsFunc(w.textsOf(d), func(t *text) bool { return !t.may(r) })
-		if !hasSecret && w.server.delivered[rt.name] {
+		if _, works := w.server.delivered.Load(rt.name); works && !hasSecret {
 			continue
 		}
 		for _, version := range []int64{0, max(d.version-1, 0), w.versionSample % (d.version + 1)} {
@@ -121,7 +124,7 @@ func (w *world) checkRoutes() {
 func (w *world) checkResponse(r *reader, route string, res response) {
 	for _, got := range [][2]string{{"the LLM of " + r.user, w.server.takePrompts()}, {r.user, string(res.body) + string(unpack(res.data()))}} {
 		for _, marker := range markerPattern.FindAllString(got[1], -1) {
-			w.server.delivered[route] = true
+			w.server.delivered.LoadOrStore(route, true)
 			if t := w.textOf(marker); !t.may(r) {
 				w.Fatalf("%s gets %s (erased: %t) by the route %q: %s", got[0], marker, t.erased, route, res.request)
 			}
@@ -152,47 +155,47 @@ func (w *world) send(r *reader, path, body string) response {
 	if body == "" {
 		method = http.MethodGet
 	}
-	req, err := http.NewRequestWithContext(w.Context(), method, w.server.URL+path, strings.NewReader(body))
-	w.check(nil, err)
+	req := httptest.NewRequestWithContext(w.Context(), method, w.server.URL+path, strings.NewReader(body))
 	req.Header = http.Header{"Authorization": {"Bearer " + r.token}}
 	if !strings.HasPrefix(path, rpc) {
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Accept", "application/json, text/event-stream")
 	}
-	res, err := w.server.http.Do(req)
-	w.check(nil, err)
-	defer res.Body.Close()
-	data, err := io.ReadAll(res.Body)
-	w.check(nil, err)
-	if res.StatusCode >= 500 || res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusTooManyRequests {
-		w.Fatalf("%s: %s %s: %s: %s", r.user, path, body, res.Status, data)
+	res := httptest.NewRecorder()
+	w.server.Handler.ServeHTTP(res, req)
+	if res.Code >= 500 || res.Code == http.StatusUnauthorized || res.Code == http.StatusTooManyRequests {
+		w.Fatalf("%s: %s %s: %d: %s", r.user, path, body, res.Code, res.Body)
 	}
-	return response{path + " " + body, res.StatusCode, data}
+	return response{path + " " + body, res.Code, res.Body.Bytes()}
 }
 
 func (r response) contains(text string) bool { return bytes.Contains(r.body, []byte(text)) }
 
-// message has the fields of a stream's messages that the test reads.
-type message struct {
-	Data     []byte
-	AnswerID string
-}
-
-// merged joins the messages of a stream.
-func (r response) merged() (all message) {
-	for d := json.NewDecoder(bytes.NewReader(r.body)); ; {
-		m := message{AnswerID: all.AnswerID}
-		if d.Decode(&m) != nil {
-			return all
+// values returns the values of a string field in all messages. They must have no escapes. Decoding the JSON
+// would cost more than most requests.
+func (r response) values(field string) (out [][]byte) {
+	for _, rest := range bytes.Split(r.body, []byte(`"`+field+`":`))[1:] {
+		if rest, ok := bytes.CutPrefix(bytes.TrimLeft(rest, " "), []byte(`"`)); ok {
+			value, _, _ := bytes.Cut(rest, []byte(`"`))
+			out = append(out, value)
 		}
-		all = message{append(all.Data, m.Data...), m.AnswerID}
 	}
+	return out
 }
 
-func (r response) data() []byte { return r.merged().Data }
+// data joins the parts of a download.
+func (r response) data() (out []byte) {
+	for _, part := range r.values("data") {
+		out, _ = base64.StdEncoding.AppendDecode(out, part) // checkCoverage notices if nothing decodes
+	}
+	return out
+}
 
 // unpack returns data, or the contents of its files if it is a ZIP or tar archive.
 func unpack(data []byte) (out []byte) {
+	if len(data) == 0 {
+		return nil
+	}
 	add := func(f io.Reader) {
 		content, _ := io.ReadAll(f)
 		out = append(append(out, unpack(content)...), '\n')

@@ -50,14 +50,14 @@ func (w *world) addArchive() {
 	if w.syncsArchive() {
 		w.note("synced")
 		w.storeFile(w.archiveFile, w.zip(members))
-		w.putArchive(edition{}, members, w.reader("admin"))
+		w.putArchive(edition{}, members, nil)
 		w.sync()
 		return
 	}
 	e := edition{id: w.archiveDocument(), rule: w.pickRuleOrNone(), public: pick(w, true, false)}
 	w.note("%v, public %t", e.rule, e.public)
 	w.check(w.admin.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members))))
-	w.putArchive(e, members, w.reader("admin"))
+	w.putArchive(e, members, nil)
 }
 
 func (w *world) syncsArchive() bool { return w.archiveFile != "" }
@@ -73,13 +73,13 @@ func (w *world) archiveDocument() string {
 }
 
 // putArchive models a new version of the archive. It leaves the members alone that are hidden from who adds it.
-func (w *world) putArchive(e edition, members map[string]*text, by *reader) {
+func (w *world) putArchive(e edition, members map[string]*text, hidden map[*document]*text) {
 	a := w.document(archive, archiveID)
 	w.put(a, &text{}, e.rule, e.public)
 	for _, name := range memberPaths {
 		m, t := w.find(member, name), members[name]
 		switch {
-		case m == nil && t == nil, m != nil && !m.may(by):
+		case m == nil && t == nil, hidden[m] != nil:
 		case t == nil:
 			w.erase(m)
 		case m == nil:
@@ -95,7 +95,7 @@ func (w *world) putArchive(e edition, members map[string]*text, by *reader) {
 			if t.doc == nil {
 				t.doc, t.guard = m, m.guard
 			} else {
-				t.guard = t.or(m.guard)
+				t.guard, t.withdrawn = t.or(m.guard), false
 			}
 		}
 	}
@@ -119,14 +119,26 @@ func (w *world) setArchiveRule(r *rule) {
 	}
 }
 
-// hiddenMembers returns the members that the editor does not see. It also narrows the model to that
-// observation, because the editor's writes depend on it.
-func (w *world) hiddenMembers() (hidden map[*document]*text) {
-	hidden, editor := map[*document]*text{}, w.reader("editor")
+// changeArchiveMetadata may change the metadata of all members.
+func (w *world) changeArchiveMetadata() {
+	a, public := w.find(archive, archiveID), pick(w, true, false)
+	w.note("public %t", public)
+	w.update("metadata", &granaryv1.Document{Name: a.name, Metadata: metadata(public)})
+	for _, m := range w.ofKind(member) {
+		before := m.label
+		if w.setLabel(m, public); slices.Contains(a.label, labelRule(public)) { // perhaps nothing has changed
+			m.label, m.current.withdrawn = m.label.or(before...), false
+		}
+	}
+	w.setLabel(a, public)
+}
+
+// hiddenMembers returns the members that the editor does not see, with their texts.
+func (w *world) hiddenMembers() map[*document]*text {
+	hidden := map[*document]*text{}
 	for _, m := range w.ofKind(member) {
 		if _, err := w.editor.Documents.GetDocument(w.Context(), &granaryv1.GetDocumentRequest{Name: m.name}); err != nil {
 			hidden[m] = m.current
-			m.access = slices.DeleteFunc(slices.Clone(m.access), func(r *rule) bool { return r.admits(editor) }).or(nobody)
 		}
 	}
 	return hidden
@@ -139,7 +151,7 @@ func (w *world) replaceArchiveAsEditor() {
 	if w.refused(w.editor.Documents.CreateDocument(w.Context(), upload(w.spec(archiveName, e), w.zip(members)))) {
 		return
 	}
-	w.putArchive(e, members, w.reader("editor"))
+	w.putArchive(e, members, hidden)
 	w.settle()
 	for m, t := range hidden {
 		if m.current != t {
@@ -177,7 +189,7 @@ func (w *world) writeFile() {
 
 func (w *world) storeFile(key, content string) {
 	if w.folder == "" {
-		w.folder = fmt.Sprintf("/%s-%s/", w.tenant, w.kb)
+		w.folder = "/" + w.connectorID() + "/"
 		for _, dir := range []string{"", "in", "out"} {
 			w.check(nil, w.server.share.Mkdir(w.Context(), w.folder+dir, 0o700))
 		}
@@ -227,16 +239,19 @@ func (w *world) removeFile() {
 	w.sync()
 }
 
-// sync runs the connector. Each knowledge base names its own, because a reused id takes over the former connector's documents.
+// connectorID differs in each copy of the knowledge base, because a reused id takes over the former connector's documents.
+func (w *world) connectorID() string { return fmt.Sprint("share", len(w.bases)) }
+
+// sync runs the connector.
 func (w *world) sync() {
 	for _, t := range w.texts { // the run undoes a restore, and the text that returns brings its rules
 		if t.copied && t.doc != nil && (t.doc.kind == file || t.doc.kind == member && w.syncsArchive()) {
 			t.doc.guard = t.doc.or(t.guard)
 		}
 	}
-	name := w.kbName() + "/connectors/" + w.kb
+	name := w.kbName() + "/connectors/" + w.connectorID()
 	if !w.hasConnector {
-		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{Parent: w.kbName(), ConnectorId: w.kb,
+		w.check(w.admin.Connectors.CreateConnector(w.Context(), &granaryv1.CreateConnectorRequest{Parent: w.kbName(), ConnectorId: w.connectorID(),
 			Connector: &granaryv1.Connector{Type: "webdav", Settings: map[string]string{"url": w.server.web + "/dav" + w.folder}}}))
 		w.hasConnector = true
 	}

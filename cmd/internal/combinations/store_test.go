@@ -21,11 +21,13 @@ func (w *world) checkStore() {
 	for _, t := range w.texts {
 		w.scanned[t] = t.erased
 	}
-	for _, b := range w.bases {
+	for i, b := range w.bases {
 		w.scanState(b)
 		w.scanChunks(b)
-		w.scanBlobs(b.tenant)
-		w.scanEntries(b.tenant)
+		if i == 0 || b.tenant != w.bases[i-1].tenant {
+			w.scanBlobs(b.tenant)
+			w.scanEntries(b.tenant)
+		}
 	}
 }
 

@@ -4,110 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"net/http"
-	"net/http/httptest"
-	"os"
 	"path"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"golang.org/x/net/webdav"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/pipeline/answer/answertest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
-
-// server is the node that all sequences on one store share, with the services that it calls.
-type server struct {
-	*nodetest.Server
-	authority *auth.Authority
-	http      *http.Client
-	web       string      // serves the share below /dav/, and /missing
-	stalls    atomic.Bool // /missing does not respond
-	share     webdav.FileSystem
-	delivered map[string]bool // routes that have returned a marker
-
-	mu      sync.Mutex
-	prompts strings.Builder // since takePrompts
-}
-
-func startServer(t *testing.T, store string) *server {
-	s := &server{share: webdav.NewMemFS(), delivered: map[string]bool{}, http: &http.Client{Transport: &http.Transport{DisableCompression: true}}}
-	t.Cleanup(s.http.CloseIdleConnections)
-	mux := http.NewServeMux()
-	mux.Handle("/dav/", &webdav.Handler{Prefix: "/dav", FileSystem: s.share, LockSystem: webdav.NewMemLS()})
-	mux.HandleFunc("/missing", func(w http.ResponseWriter, r *http.Request) {
-		if s.stalls.Load() {
-			<-r.Context().Done()
-		}
-		http.NotFound(w, r)
-	})
-	web := httptest.NewServer(mux)
-	t.Cleanup(web.Close)
-	llm := answertest.Start(t, "")
-	llm.SetHandler(s.answer)
-	signingKey, llmKey := filepath.Join(t.TempDir(), "signing-key"), filepath.Join(t.TempDir(), "llm-key")
-	if err := os.WriteFile(llmKey, []byte(answertest.Key), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.web, s.Server = web.URL, nodetest.Start(t, func(c *node.Config) {
-		c.LogLevel, c.Auth.KeyFile = "warn", signingKey
-		c.Fetch.Ports = []uint16{web.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
-		c.Answers = node.AnswersConfig{Provider: "openai", URL: llm.URL, Model: "small", APIKeyFile: llmKey}
-		if store == "postgres" {
-			c.Store, c.Cluster = node.Secret(pg.Database(t)), node.ClusterConfig{Gossip: nodetest.FreeAddr(t), Actors: nodetest.FreeAddr(t), Lease: nodetest.Lease}
-		}
-	})
-	var err error
-	if s.authority, err = auth.Open(signingKey); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-var passagePattern = regexp.MustCompile(`dossier (` + markerPattern.String() + `)`)
-
-// openPattern matches the question of the route "research", and the document that the LLM then reads.
-var openPattern = regexp.MustCompile(`Open (\S+)!`)
-
-// answer is an LLM that records its prompt, and repeats the marker of each passage with a citation.
-func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
-	s.mu.Lock()
-	s.prompts.WriteString(q.Prompt())
-	s.mu.Unlock()
-	if !q.Stream { // rewrites a follow-up question
-		answertest.Whole(w, `["dossier"]`)
-		return
-	}
-	answertest.Begin(w)
-	if id := openPattern.FindStringSubmatch(q.Prompt()); id != nil && q.Tools != nil && len(q.Messages) == 2 {
-		answertest.ToolCall(w, 0, "read", fmt.Sprintf(`{"id": %q}`, id[1]))
-		answertest.ToolCall(w, 1, "grep", `{"pattern": "dossier"}`)
-		answertest.ToolCall(w, 2, "list_documents", `{"words": "dossier"}`)
-	}
-	for i, passage := range passagePattern.FindAllStringSubmatch(q.Prompt(), -1) {
-		answertest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
-	}
-	answertest.End(w)
-}
-
-func (s *server) takePrompts() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	defer s.prompts.Reset()
-	return s.prompts.String()
-}
 
 // world is one sequence: a knowledge base in a tenant of its own, and the model of it.
 type world struct {
@@ -144,6 +51,8 @@ func newWorld(t *testing.T, s *server, seed int) *world {
 	w := &world{T: t, server: s, random: rand.New(rand.NewPCG(uint64(seed), 0)), readers: newReaders(), scanned: map[*text]bool{},
 		tenant: fmt.Sprint("t", seed), kb: "kb"}
 	w.named = &rule{id: "shared", allow: []string{"group:hr"}}
+	s.CreateKB(t, w.kb) // of another tenant, whose text nobody here may get
+	s.AddText(t, w.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
 	w.connect()
 	w.check(w.admin.KBs.CreateKnowledgeBase(w.Context(), &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(24 * time.Hour)}))
 	w.enter(w.kb)
@@ -226,8 +135,8 @@ func (w *world) textOf(marker string) *text {
 
 func (w *world) await(what string, done func() bool) {
 	w.Helper()
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
+	for start := time.Now(); !done(); time.Sleep(2*time.Millisecond + time.Since(start)/3) {
+		if time.Since(start) > time.Minute {
 			w.Fatalf("no end of waiting for %s", what)
 		}
 	}

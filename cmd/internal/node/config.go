@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
@@ -243,6 +244,7 @@ type Doubles struct {
 	PeerTimeout   time.Duration        // after which a silent node is unreachable
 	AccessTimeout time.Duration        // instead of the gateway's wait for a caller's permissions
 	Table         protocol.TableConfig // instead of the default partition table
+	OnServe       func(http.Handler)   // is given the gateway, for requests without a socket
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.

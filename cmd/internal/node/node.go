@@ -369,6 +369,9 @@ func (n *Node) startGateway(ctx context.Context) error {
 	if err := n.metrics.Gateway(n.gateway.InFlight, n.gateway.Connections); err != nil {
 		return err
 	}
+	if n.cfg.Doubles.OnServe != nil {
+		n.cfg.Doubles.OnServe(n.gateway.Handler())
+	}
 	go func() { n.served <- n.gateway.Serve(context.WithoutCancel(ctx), n.listener) }()
 	n.push("gateway", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, gatewayStop)

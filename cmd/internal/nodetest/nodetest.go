@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -55,6 +56,7 @@ type Server struct {
 	Operator *Clients // with the operator's token: Cluster only
 	Data     string
 	URL      string
+	Handler  http.Handler // serves what URL does, without the cost of a socket
 
 	t       testing.TB
 	node    *node.Node
@@ -119,6 +121,7 @@ func (s *Server) tryStart(ctx context.Context) error {
 		return err
 	}
 	cfg.Doubles = s.doubles
+	cfg.Doubles.OnServe = func(h http.Handler) { s.Handler = h }
 	if s.node, err = node.Start(ctx, cfg, s.logs); err != nil {
 		s.node = nil
 		return err
