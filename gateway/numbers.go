@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/gateway/jsonenc"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -33,6 +34,7 @@ func (g *Gateway) normalizeNumbers(request proto.Message) error {
 // exactJSONCodec is a JSON codec that keeps all digits of metadata numbers.
 type exactJSONCodec struct {
 	connect.StableCodec
+	encoder jsonenc.Encoder
 	buffers sync.Pool // of *bytes.Buffer
 }
 
@@ -52,11 +54,17 @@ func (c *exactJSONCodec) withBuffer(use func(*bytes.Buffer) error) error {
 
 // MarshalWrite implements connect.Codec.
 func (c *exactJSONCodec) MarshalWrite(ctx context.Context, dst io.Writer, msg any) error {
+	m, ok := msg.(proto.Message)
+	if !ok {
+		return c.StableCodec.MarshalWrite(ctx, dst, msg)
+	}
 	return c.withBuffer(func(b *bytes.Buffer) error {
-		if err := c.StableCodec.MarshalWrite(ctx, b, msg); err != nil {
+		data, err := c.encoder.Append(b.AvailableBuffer(), m)
+		if err != nil {
 			return err
 		}
-		_, err := dst.Write(typedmeta.ExactJSON(b.Bytes()))
+		*b = *bytes.NewBuffer(data) // it may have grown
+		_, err = dst.Write(typedmeta.ExactJSON(data))
 		return err
 	})
 }
