@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"sort"
+	"strings"
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/search/analysis"
@@ -93,7 +94,7 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 		prefix += word[:size]
 	}
 	return func(yield func(int) bool) {
-		t := analysis.NewEditTable(word)
+		t, letters, target := analysis.NewEditTable(word), []rune(strings.Map(analysis.BaseLetter, word)), make([]byte, 0, 32)
 		for i, end := d.search(prefix), d.search(prefix+"\xff"); i < end; {
 			if among != nil {
 				next, ok := among.next(uint32(i))
@@ -112,7 +113,9 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 			}
 			if distant {
 				t.Truncate(n - 1)
-				i = d.skipPrefix(i, end, term[:at])
+				target = append(target[:0], term[:at]...)
+				target[at-1] = nextViableByte(target[at-1], letters[min(len(letters), max(0, n-1-edits)):min(len(letters), n+edits)])
+				i = d.seek(i, target)
 				continue
 			}
 			if t.Truncate(n); t.Distance() <= edits && !yield(i) {
@@ -123,16 +126,34 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 	}
 }
 
-// skipPrefix returns the first term in (i, end] that lacks the prefix of term i. It gallops, because
-// few terms share most prefixes.
-func (d *termDict) skipPrefix(i, end int, prefix []byte) int {
-	lacks := func(j int) bool {
-		term := d.term(j)
-		return len(term) < len(prefix) || string(term[:len(prefix)]) != string(prefix)
+// nextViableByte returns the lowest replacement for the last byte of a prefix that is too distant. Only the letters
+// that the word has near that position can do better, and they may have accents.
+func nextViableByte(last byte, letters []rune) byte {
+	next := max(last+1, utf8.RuneSelf)
+	for _, r := range letters {
+		if r > rune(last) && r < rune(next) {
+			next = byte(r)
+		}
 	}
-	step := 1
-	for ; i+step < end && !lacks(i+step); step *= 2 {
-		i += step
+	return next
+}
+
+// seek returns the first term after i that is not less than target. It gallops, because that is usually close.
+func (d *termDict) seek(i int, target []byte) int {
+	head := prefixKey(target)
+	block := gallop(i/sparseIndexStep, len(d.sparseIndex), func(j int) bool { return d.sparseIndex[j] < head })
+	return gallop(max(i+1, block*sparseIndexStep), d.len(), func(j int) bool { return string(d.term(j)) < string(target) })
+}
+
+// gallop returns the first index in [from, end] that is not before what is sought.
+func gallop(from, end int, isBefore func(int) bool) int {
+	for step := 1; from < end; step *= 2 {
+		step = min(step, (end-from+1)/2)
+		if at := from + step - 1; isBefore(at) {
+			from = at + 1
+		} else {
+			end = at
+		}
 	}
-	return i + 1 + sort.Search(min(step, end-i)-1, func(j int) bool { return lacks(i + 1 + j) })
+	return from
 }
