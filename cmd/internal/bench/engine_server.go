@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/auth"
@@ -30,6 +31,7 @@ type engineServer struct {
 	cmd                    *exec.Cmd
 	memory                 int64 // bytes that it should keep within; 0: any
 	peak                   int64 // resident bytes, of all its lives that have ended
+	json                   bool  // calls use JSON instead of protobuf
 
 	log io.Writer // gets the log from level info; nil: errors are printed
 
@@ -165,7 +167,11 @@ var manyConnections = &http.Transport{MaxIdleConnsPerHost: engineConnections}
 var errLater = errors.New("not now")
 
 func (s *engineServer) request(ctx context.Context, method string, req proto.Message) (*http.Request, error) {
-	body, err := proto.Marshal(req)
+	marshal, contentType := proto.Marshal, "application/proto"
+	if s.json {
+		marshal, contentType = protojson.Marshal, "application/json"
+	}
+	body, err := marshal(req)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +179,7 @@ func (s *engineServer) request(ctx context.Context, method string, req proto.Mes
 	if err != nil {
 		return nil, err
 	}
-	r.Header = http.Header{"Content-Type": {"application/proto"}, "Accept-Encoding": {"identity"}, "Authorization": {s.token}}
+	r.Header = http.Header{"Content-Type": {contentType}, "Accept-Encoding": {"identity"}, "Authorization": {s.token}}
 	return r, nil
 }
 
@@ -205,6 +211,9 @@ func (s *engineServer) call(ctx context.Context, method string, req, res proto.M
 	for start := time.Now(); ; {
 		var answer bytes.Buffer
 		err := s.post(ctx, method, req, &answer)
+		if err == nil && s.json {
+			return protojson.Unmarshal(answer.Bytes(), res)
+		}
 		if err == nil {
 			return proto.Unmarshal(answer.Bytes(), res)
 		}

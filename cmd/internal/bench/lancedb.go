@@ -60,7 +60,7 @@ func lancedb(ctx context.Context, args []string) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	service := httptest.NewServer(http.HandlerFunc(b.embed))
 	defer service.Close()
-	b.server = &engineServer{granary: b.granary, dir: filepath.Join(dir, "granary"),
+	b.server = &engineServer{granary: b.granary, json: true, dir: filepath.Join(dir, "granary"),
 		settings: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n", service.URL, dims)}
 	defer b.server.stop()
 	if err := b.ingest(ctx); err != nil {
@@ -160,13 +160,17 @@ func (b *lanceBench) compare(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	note("CPU time of a search in each round, of which the first warms up: Granary %v, LanceDB %v", ours, theirs)
-	cpu, compared, ratio := quantile(ours[1:], 0.5), "–", "–"
-	if b.python != "" {
-		compared, ratio = "LanceDB: "+ms(quantile(theirs[1:], 0.5))+" CPU", times(quantile(theirs[1:], 0.5), cpu)+" its searches per CPU-second (goal 4)"
+	note("CPU time of a search in each round: Granary %v, LanceDB %v", ours, theirs)
+	report := func(what string, goal int, of func(rounds []time.Duration) time.Duration) {
+		compared, ratio := "–", "–"
+		if b.python != "" {
+			compared, ratio = "LanceDB: "+ms(of(theirs))+" CPU", fmt.Sprintf("%s its searches per CPU-second (goal %d)", times(of(theirs), of(ours)), goal)
+		}
+		row(fmt.Sprintf("P11: hybrid search of %d chunks of documentation, %s", len(texts), what), ms(of(ours))+" CPU", compared, ratio,
+			fmt.Sprintf("JSON, one connection, ten hits with text, %d dimensions, rounds of %d queries; %s", dims, b.questions, machine()))
 	}
-	row(fmt.Sprintf("P11: hybrid search of %d chunks of documentation", len(texts)), ms(cpu)+" CPU", compared, ratio,
-		fmt.Sprintf("one connection, ten hits with text, %d dimensions, median of %d rounds of %d queries; %s", dims, b.rounds, b.questions, machine()))
+	report(fmt.Sprint("the first ", 2*b.questions), 3, func(r []time.Duration) time.Duration { return (r[0] + r[1]) / 2 })
+	report(fmt.Sprintf("median of %d warm rounds", b.rounds), 4, func(r []time.Duration) time.Duration { return quantile(slices.Clone(r[1:]), 0.5) })
 	return nil
 }
 
