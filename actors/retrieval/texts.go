@@ -6,13 +6,14 @@ import (
 
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/search"
 )
 
 // Searches of a busy index prefetch the chunks around their hits: a range of chunks costs less per chunk than
 // single ones, and most later searches then need no store at all.
 const (
 	prefetchBlocks      = 4    // per search, which bounds its delay
-	prefetchAfterOneIn  = 32   // prefetching begins when searches have read one chunk in this many
+	prefetchAfterOneIn  = 8    // prefetching begins when searches have read one chunk in this many
 	prefetchAfterMisses = 256  // and at least this many
 	expectedChunkBytes  = 1000 // in the cache
 )
@@ -43,7 +44,7 @@ func (q *Query) loadTexts(ctx context.Context, refs []journal.ChunkRef) (map[jou
 			blocks = append(blocks, blockOf(ref))
 		}
 	}
-	if c := q.texts.cache; c != nil && c.shouldPrefetch(len(read), q.wholeView().Stats().Chunks) && !q.request.GetAllowStale() {
+	if c := q.texts.cache; c != nil && c.shouldPrefetch(len(read), q.wholeView().Stats()) && !q.request.GetAllowStale() {
 		q.prefetch(ctx, blocks)
 	}
 	return rows, nil
@@ -51,7 +52,11 @@ func (q *Query) loadTexts(ctx context.Context, refs []journal.ChunkRef) (map[jou
 
 // shouldPrefetch counts the misses of a search. It reports whether the index is busy, and all of its chunks fit
 // the cache. They are prefetched at most once, so little is wasted if they expire unused.
-func (c *TextCache) shouldPrefetch(misses, chunks int) bool {
+func (c *TextCache) shouldPrefetch(misses int, size search.Stats) bool {
+	chunks := size.Chunks
+	if chunks < 2*size.Documents { // most blocks have only the chunk that was just read
+		return false
+	}
 	left := int64(chunks) - c.prefetched.Load()
 	return c.misses.Add(int64(misses)) >= int64(max(prefetchAfterMisses, chunks/prefetchAfterOneIn)) && left > 0 && c.blocks.HasRoom(left*expectedChunkBytes)
 }
