@@ -104,6 +104,7 @@ func (ix *index) collectChanges(done []*grain.Write) {
 			}
 			ix.behind[id] = e.After
 			ix.texts.Remove(e.Before)
+			ix.Changes.Add(e.Before, e.After)
 			if retrieval.IsSearchable(e.Before) && e.After != nil && e.Before.Access() != e.After.Access() {
 				ix.RuleChanges.Add(1)
 			}

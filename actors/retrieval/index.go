@@ -24,6 +24,7 @@ type Index struct {
 	Dropped atomic.Bool // the index was dropped, so its hits may be deleted by now
 	// RuleChanges counts the documents that got another access rule. It rises before the index changes.
 	RuleChanges atomic.Int64
+	Changes     ChangeLog
 
 	successor atomic.Pointer[successor]
 	masks     atomic.Pointer[accessMasks]

@@ -115,6 +115,7 @@ func (q *Query) addPart(sq *search.Query) {
 	}
 	sq.TopN += len(q.part.GetSeen())
 	if revision := q.part.GetRevision(); revision != 0 && revision < q.revision && q.overlay == nil {
+		sq.ExcludeAmong = func() ([]string, bool) { return q.index.Changes.since(revision) }
 		sq.Exclude = func(id string) bool {
 			// Before the oldest revision, a change of a document cannot be told from its first indexing.
 			d := q.docs(id)

@@ -97,6 +97,7 @@ func (s *Searcher) NewQuery(r Request, t Target) *Query {
 		q.results, q.counted = nil, q.part.GetCharged()
 	}
 	q.useIndex(t.Index, t.Engine)
+	t.Index.Changes.start(t.Revision)
 	if q.scopeFilter, q.endUser, q.user = r.scopeFilter, r.endUser, r.user; q.scopeFilter != "" {
 		q.pending, q.interim = nil, Interim{} // they count documents that the filter hides
 	}

@@ -91,11 +91,15 @@ func (r *searchRun) excludeDocuments() {
 	if r.query.Exclude == nil {
 		return
 	}
+	ids, known := r.query.ExcludeAmong()
 	for i := range r.view.segs {
-		s := r.view.segs[i].seg
+		s, docs := r.view.segs[i].seg, r.view.segs[i].selectDocuments(nil)
+		if known {
+			docs = s.selectByID(docs, ids)
+		}
 		r.allowed[i] = r.copyOfAllowed(i)
 		before := r.allowed[i].count()
-		for doc := range s.docs {
+		for doc, ok := docs.next(0); ok; doc, ok = docs.next(doc + 1) {
 			if r.query.Exclude(s.docs[doc].id) {
 				clearChunks(r.allowed[i], s.docStart[doc], s.docStart[doc+1])
 			}

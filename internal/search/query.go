@@ -74,7 +74,9 @@ type Query struct {
 	MaxPerDocument int                  // hits from one document; 0: any number
 	Boost          Booster              // scales fused scores; may be nil
 	Exclude        func(id string) bool // names further documents to leave out; may be nil
-	Corpus         *Corpus              // statistics shared with other indexes; nil: those of the view
+	// ExcludeAmong returns the only documents that Exclude may name, or false if all must be tested. It is set with Exclude.
+	ExcludeAmong func() (ids []string, ok bool)
+	Corpus       *Corpus // statistics shared with other indexes; nil: those of the view
 }
 
 // complete checks q and fills the defaults; errors wrap [ErrInvalidQuery].
