@@ -181,12 +181,13 @@ func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
 				continue
 			}
 			compound := string(s.terms.term(int(term))[1:])
-			if hasPart(analysis.StripAccents(compound), word, base) && c.occursIn(s.terms.list(int(term)), r.allowed[i]) {
+			if hasPart(analysis.StripAccents(compound), word, base) && (r.allowed[i] == nil || c.occursIn(s.terms.list(int(term)), r.allowed[i])) {
 				found = append(found, compound)
 			}
 		}
 	}
-	return found
+	slices.Sort(found)
+	return slices.Compact(found)
 }
 
 // hasPart reports whether a word, or an inflection of its base, is a plausible part of compound.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 
 	"granary.dev/granary/internal/search/analysis"
 )
@@ -128,25 +129,64 @@ func (r *searchRun) addAlternatives(t *wordTerm, alternatives []alternative) {
 		return
 	}
 	for seg := range r.view.segs {
-		s := &r.view.segs[seg]
 		for _, a := range alternatives {
-			var found []occurrence
-			if a.chunks != nil {
-				found = slices.Clone(a.chunks[seg])
-			} else {
-				found = s.withoutHidden(s.seg.terms.match(a.words))
+			if l := t.listOf(a, seg, &r.view.segs[seg]); l.list != nil {
+				l.seg, l.share = seg, a.share
+				t.lists, t.df = append(t.lists, l), t.df+postingCount(l.list)
 			}
-			for i := range t.lists {
-				if l := &t.lists[i]; l.seg == seg {
-					found = l.removeFrom(found, &s.seg.terms)
-				}
-			}
-			t.addList(seg, found, a.share)
 		}
 	}
 	slices.SortStableFunc(t.lists, func(a, b wordList) int { return cmp.Compare(a.seg, b.seg) })
 	t.df = min(t.df, r.view.population())
 	t.idf = idf(t.df, r.view.population())
+}
+
+// listOf returns the chunks of a segment that match an alternative and are in none of the word's lists. A frequent
+// word can have hundreds of compounds, so long lists are cached.
+func (t *wordTerm) listOf(a alternative, seg int, s *segView) wordList {
+	d, key := &s.seg.terms, ""
+	if a.chunks == nil && s.mask == nil {
+		key = t.mergeKey(a, seg)
+	}
+	if l, ok := d.cache.merged.get(key); ok {
+		return l
+	}
+	var found []occurrence
+	if a.chunks != nil {
+		found = slices.Clone(a.chunks[seg])
+	} else {
+		found = s.withoutHidden(d.match(a.words))
+	}
+	long := len(found) >= minCachedPostings
+	for i := range t.lists {
+		if l := &t.lists[i]; l.seg == seg {
+			found = l.removeFrom(found, d)
+		}
+	}
+	l := encodeList(found)
+	if long && key != "" {
+		d.cache.merged.put(key, l, len(d.postings)/mergedListsShare)
+	}
+	return l
+}
+
+// mergeKey identifies the result of [wordTerm.listOf]. It is "" if that depends on more than the dictionary.
+func (t *wordTerm) mergeKey(a alternative, seg int) string {
+	key := make([]byte, 0, 256)
+	for _, l := range t.lists {
+		if l.seg == seg && !l.whole {
+			return ""
+		} else if l.seg == seg {
+			key = append(strconv.AppendInt(key, int64(l.term), 10), ',')
+		}
+	}
+	for _, terms := range a.words {
+		key = append(key, 0xff) // neither separator occurs in UTF-8
+		for _, term := range terms {
+			key = append(append(key, term...), 0xfe)
+		}
+	}
+	return string(key)
 }
 
 // withoutOwnForms drops the terms that the word matches anyway. A plural often has the stem of its singular.
@@ -180,17 +220,16 @@ func (l *wordList) removeFrom(found []occurrence, d *termDict) []occurrence {
 	return kept
 }
 
-// addList adds occurrences as a posting list that is in no dictionary.
-func (t *wordTerm) addList(seg int, found []occurrence, share float32) {
+// encodeList returns occurrences as a posting list that is in no dictionary, or the zero value for none.
+func encodeList(found []occurrence) wordList {
 	if len(found) == 0 {
-		return
+		return wordList{}
 	}
 	w := beginPostings(nil, len(found))
 	for _, o := range found {
 		w.add(o.chunk, o.freq)
 	}
-	t.lists = append(t.lists, wordList{seg: seg, list: w.out, share: share, skips: buildSkips(w.out)})
-	t.df += len(found)
+	return wordList{list: w.out, skips: buildSkips(w.out)}
 }
 
 // match returns the chunks that contain all words, each with the lowest frequency of any word.

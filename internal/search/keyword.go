@@ -116,6 +116,7 @@ type scorer struct {
 	scores                 []float32
 	maxima                 []uint32
 	lengths                []uint16
+	only                   bitmap // nil: all chunks
 	weight, fixed, perTerm float32
 }
 
@@ -138,6 +139,9 @@ func (s *scorer) add(list []byte) {
 			extra += (int(data[at]) - 1) << (shift & 63)
 		}
 		at, chunk = at+1, chunk+gap>>1+1
+		if s.only != nil && s.only[chunk>>6]>>(chunk&63)&1 == 0 {
+			continue
+		}
 		score := scores[chunk] + termScore(weight, float32(1+more+extra), fixed, perTerm, lengths[chunk])
 		scores[chunk] = score
 		block := uint(chunk) / blockChunks

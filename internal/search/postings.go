@@ -56,6 +56,11 @@ func (r *postingReader) next() bool {
 		return false
 	}
 	r.left--
+	if d := r.data; len(d) > 1 && d[0]|d[d[0]&1] < 0x80 { // the usual case, without a branch on whether a frequency follows
+		more := d[0] & 1
+		r.data, r.chunk, r.freq = d[1+more:], r.chunk+int64(d[0]>>1)+1, 1+uint32((d[1]+1)&-more)
+		return true
+	}
 	v, size := binary.Uvarint(r.data)
 	r.data = r.data[size:]
 	r.chunk += int64(v>>1) + 1
@@ -109,10 +114,38 @@ type termCache struct {
 	openings       sync.Map // index of a term → []opening
 	languageCounts sync.Map // termLanguage → float64, see [Segment.countInLanguage]
 	chunks         sync.Map // language → bitmap
+	merged         mergedLists
 
 	compoundsOnce, tablesOnce sync.Once
 	compounds                 compoundIndex
 	tables                    bitmap // chunks that contain a table
+}
+
+// mergedListsShare limits the merged lists of a segment to this fraction of its postings.
+const mergedListsShare = 8
+
+// mergedLists caches the posting lists of alternatives. It is emptied when it is full.
+type mergedLists struct {
+	mu    sync.Mutex
+	lists map[string]wordList
+	bytes int
+}
+
+func (m *mergedLists) get(key string) (wordList, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l, ok := m.lists[key]
+	return l, ok
+}
+
+func (m *mergedLists) put(key string, l wordList, maxBytes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	size := visibleListBytes + len(key) + cap(l.list) + 8*len(l.skips)
+	if m.bytes += size; m.bytes > maxBytes {
+		m.lists, m.bytes = nil, size
+	}
+	put(&m.lists, key, l)
 }
 
 // skip is a position in a posting list where decoding can resume.

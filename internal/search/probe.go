@@ -12,7 +12,7 @@ import (
 const (
 	// If a filter allows at most flatScanFactor × √(vectors) rows, all of them are compared. That
 	// is faster than reading the codes of excluded rows.
-	flatScanFactor = 35
+	flatScanFactor = 20
 	alwaysFlat     = 10_000 // rows that take too little time to give up an exact result
 
 	shortlistFactor = 0.6 // minimum shortlist, × √(vectors)

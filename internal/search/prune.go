@@ -24,7 +24,8 @@ type wordScores struct {
 	sums           *accumulator // of the words that were read
 	unread         []unreadWord
 	fixed, perTerm float32
-	postings       int // read so far
+	postings       int      // read so far
+	only           []bitmap // by segment, the chunks whose scores are needed; nil: all
 }
 
 type unreadWord struct {
@@ -63,7 +64,11 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average float64) 
 
 func (w *wordScores) scorer(u *unreadWord, l *wordList) *scorer {
 	scores, maxima := w.sums.segment(l.seg)
-	return &scorer{scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
+	var only bitmap
+	if w.only != nil {
+		only = w.only[l.seg]
+	}
+	return &scorer{only: only, scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
 }
 
 // read adds the next n words to the sums.

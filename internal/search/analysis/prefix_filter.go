@@ -16,7 +16,7 @@ type PrefixFilter struct {
 	english  bool
 	cyrillic ['я' - 'а' + 1]bool   // first letters
 	second   [utf8.RuneSelf]uint32 // by first character in either case, a bit for the low five bits of each second one
-	prefixes []string              // an ASCII word must begin with one of these
+	prefixes [32][]string          // by the low five bits of the first character; an ASCII word must begin with one
 }
 
 // NewPrefixFilter returns a filter for texts in a language, to which terms are then added.
@@ -40,8 +40,8 @@ func (s *PrefixFilter) Add(term string) {
 		if s.second[first] |= second; first >= 'a' && first <= 'z' {
 			s.second[first-'a'+'A'] |= second
 		}
-		if !slices.Contains(s.prefixes, prefix) {
-			s.prefixes = append(s.prefixes, prefix)
+		if known := &s.prefixes[first&31]; !slices.Contains(*known, prefix) {
+			*known = append(*known, prefix)
 		}
 	case first >= 'а' && first <= 'я':
 		s.cyrillic[first-'а'] = true
@@ -118,7 +118,7 @@ func (s *PrefixFilter) matchesFirstTwo(text string) bool {
 
 // matchesPrefix compares text with the prefixes up to the first character that a compound may drop.
 func (s *PrefixFilter) matchesPrefix(text string) bool {
-	for _, prefix := range s.prefixes {
+	for _, prefix := range s.prefixes[text[0]&31] {
 		n := 0
 		for n < len(prefix) && n < len(text) && text[n]|0x20 == prefix[n] {
 			n++
@@ -147,7 +147,7 @@ func (s *PrefixFilter) Passes(word []byte) bool {
 	case s.second[first] == 0:
 		return false
 	}
-	for _, prefix := range s.prefixes {
+	for _, prefix := range s.prefixes[word[0]&31] {
 		if len(word) >= len(prefix) && string(word[:len(prefix)]) == prefix {
 			return true
 		}
