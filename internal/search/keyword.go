@@ -116,7 +116,6 @@ type scorer struct {
 	scores                 []float32
 	maxima                 []uint32
 	lengths                []uint16
-	only                   bitmap // nil: all chunks
 	weight, fixed, perTerm float32
 }
 
@@ -139,13 +138,20 @@ func (s *scorer) add(list []byte) {
 			extra += (int(data[at]) - 1) << (shift & 63)
 		}
 		at, chunk = at+1, chunk+gap>>1+1
-		if s.only != nil && s.only[chunk>>6]>>(chunk&63)&1 == 0 {
-			continue
-		}
 		score := scores[chunk] + termScore(weight, float32(1+more+extra), fixed, perTerm, lengths[chunk])
 		scores[chunk] = score
 		block := uint(chunk) / blockChunks
 		maxima[block] = max(maxima[block], math.Float32bits(score))
+	}
+}
+
+// addAmong is like add for a few allowed chunks. It leaves the scores of the others out of the CPU's cache.
+func (s *scorer) addAmong(list []byte, allowed bitmap) {
+	for p := readPostings(list); p.next(); {
+		if c := uint32(p.chunk); allowed.has(c) {
+			s.scores[c] += termScore(s.weight, float32(p.freq), s.fixed, s.perTerm, s.lengths[c])
+			s.maxima[c/blockChunks] = max(s.maxima[c/blockChunks], math.Float32bits(s.scores[c]))
+		}
 	}
 }
 

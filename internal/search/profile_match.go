@@ -83,7 +83,9 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 // appendProfileEntries lists the documents with a word in their profiles. counted is their part of the word's
 // document frequency, or -1 if there are more than [profile.MaxDocuments] entries.
 func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []profileEntry, counted int) {
+	last, sorted := docRef{seg: -1}, true
 	add := func(seg int, doc uint32, chunks int) bool {
+		last, sorted = docRef{seg, doc}, sorted && (last.seg < seg || last.seg == seg && last.doc < doc)
 		to = append(to, profileEntry{docRef{seg, doc}, chunks})
 		return len(to) <= profile.MaxDocuments
 	}
@@ -113,6 +115,9 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		if !add(d.seg, d.doc, v.segs[d.seg].seg.chunksOf(d.doc)) {
 			return to, -1
 		}
+	}
+	if sorted { // as for most words, which are only in openings
+		return to, counted
 	}
 	slices.SortFunc(to, func(a, b profileEntry) int { return cmp.Or(a.compare(b.docRef), b.chunks-a.chunks) })
 	return slices.CompactFunc(to, func(a, b profileEntry) bool { return a.docRef == b.docRef }), counted

@@ -62,13 +62,9 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average float64) 
 	return w
 }
 
-func (w *wordScores) scorer(u *unreadWord, l *wordList) *scorer {
+func (w *wordScores) scorer(u *unreadWord, l *wordList) scorer {
 	scores, maxima := w.sums.segment(l.seg)
-	var only bitmap
-	if w.only != nil {
-		only = w.only[l.seg]
-	}
-	return &scorer{only: only, scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
+	return scorer{scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
 }
 
 // read adds the next n words to the sums.
@@ -79,7 +75,12 @@ func (w *wordScores) read(ctx context.Context, n int) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			w.scorer(u, &u.lists[i]).add(u.lists[i].list)
+			l := &u.lists[i]
+			if s := w.scorer(u, l); w.only == nil || w.only[l.seg] == nil {
+				s.add(l.list)
+			} else {
+				s.addAmong(l.list, w.only[l.seg])
+			}
 		}
 		w.postings += u.postings
 		w.unread = w.unread[1:]

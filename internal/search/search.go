@@ -103,7 +103,7 @@ func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
 	}
 	step(&plan.AnalyzeTime)
 	r.words = v.scoreWords(r.terms, sums, r.averageLength())
-	if plan.Allowed < plan.Chunks/4 { // with more, the test costs more than the scores that it saves
+	if plan.Allowed < plan.Chunks/8 { // with more, the test costs more than the scores that it saves
 		r.words.only = slices.Clone(r.allowed)
 	}
 	words, err := r.searchKeywords(ctx)

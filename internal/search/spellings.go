@@ -3,6 +3,7 @@ package search
 import (
 	"slices"
 	"strings"
+	"unicode"
 
 	"granary.dev/granary/internal/search/analysis"
 )
@@ -90,7 +91,11 @@ func (r *searchRun) acronymVariant(w *analysis.QueryTerm) string {
 	if len(w.Word) > analysis.MaxAcronymBytes+1 || w.Whole || !analysis.IsASCII(w.Word) || w.Word[0]-'a' >= 26 {
 		return ""
 	}
-	upper := string(analysis.MarkAcronym) + strings.ToUpper(w.Word)
+	term := append(make([]byte, 0, 32), analysis.MarkAcronym) // strings.ToUpper would allocate for each word of a query
+	for _, c := range w.Word {
+		term = append(term, byte(unicode.ToUpper(c)))
+	}
+	upper := string(term)
 	singular, plural := strings.CutSuffix(w.Word, "s")
 	switch one := upper[:len(upper)-1]; {
 	case plural && w.Acronym == analysis.AcronymPlural:
