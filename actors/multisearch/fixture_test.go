@@ -120,6 +120,7 @@ func (f *fixture) add(id, name string, texts ...string) *kb.Document {
 	store(b.index.Docs, name, d)
 	segment, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err == nil {
+		b.index.Changes.Add(nil, d)
 		err = b.engine.Apply(search.Batch{Revision: revision, Add: []*search.Segment{segment}})
 	}
 	if err != nil {
