@@ -6,7 +6,7 @@ import (
 )
 
 // maxPieces bounds the keys of a [Pieces], as maxGroup does for a group.
-const maxPieces = 4 * maxGroup
+const maxPieces = 8 * maxGroup
 
 // piecesShare limits one [Pieces] to a quarter of the cache.
 const piecesShare = 4

@@ -112,11 +112,23 @@ func (c *compoundIndex) bucket(text string) uint64 {
 	return uint64(binary.LittleEndian.Uint32([]byte(text[:4]))*0x9E3779B1) * uint64(len(c.starts)-1) >> 32
 }
 
-// candidates returns terms that may contain text, in order and perhaps repeated.
+// candidates returns terms that may contain text, in order and perhaps repeated. They are in the buckets of its
+// first and last four bytes: comparing those costs less than reading the scattered terms of one.
 func (c *compoundIndex) candidates(text string) (terms []uint32) {
-	for at := 0; at+4 <= len(text); at++ {
-		if b := c.bucket(text[at:]); at == 0 || int(c.starts[b+1]-c.starts[b]) < len(terms) {
-			terms = c.terms[c.starts[b]:c.starts[b+1]]
+	if len(text) < 4 {
+		return nil
+	}
+	first, last := c.bucket(text), c.bucket(text[len(text)-4:])
+	a, b := c.terms[c.starts[first]:c.starts[first+1]], c.terms[c.starts[last]:c.starts[last+1]]
+	if first == last {
+		return a
+	}
+	if len(b) < len(a) {
+		a, b = b, a
+	}
+	for _, term := range a {
+		if b = b[gallop(0, len(b), func(i int) bool { return b[i] < term }):]; len(b) > 0 && b[0] == term {
+			terms = append(terms, term)
 		}
 	}
 	return terms
@@ -158,12 +170,31 @@ func withoutEnding(word string) string {
 	return word
 }
 
-// compoundsWith returns the words of visible documents that have a query word as a part.
-func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
+// compoundTerms returns the index terms of the compounds with a query word. Stemming many takes longer than the
+// search, so a view keeps them for the searches that see all of it.
+func (r *searchRun) compoundTerms(t *wordTerm) (terms []string) {
+	const minCached, maxBytes = 8, 1 << 19
 	frequent := t.df > frequentWordChunks && float64(t.df) > frequentWordShare*float64(r.view.population())
 	if !t.Stem || t.Derived != 0 || frequent || utf8.RuneCountInString(t.Word) < minPartLetters {
 		return nil
 	}
+	whole := !r.view.restricted && r.query.Filter == nil && r.query.Exclude == nil && len(r.view.languagesFor(r.query.Language)) == len(r.view.languages)
+	if known, ok := r.view.compounds.get(t.Word); ok && whole {
+		return slices.Clone(known)
+	}
+	for _, word := range r.compoundsWith(t) {
+		terms = r.ownTerms(terms, word, true, func(l string) bool { return l == "" || writesClosedCompounds(l) })
+	}
+	if whole && len(terms) >= minCached {
+		slices.Sort(terms)
+		terms = slices.Compact(terms)
+		r.view.compounds.put(t.Word, slices.Clone(terms), 32*len(terms), min(maxBytes, 32*r.view.chunks))
+	}
+	return terms
+}
+
+// compoundsWith returns the words of visible documents that have a query word as a part.
+func (r *searchRun) compoundsWith(t *wordTerm) (found []string) {
 	word, base := "", ""
 	for i := range r.view.segs {
 		s := r.view.segs[i].seg

@@ -68,11 +68,7 @@ func (r *searchRun) alternativesOf(t *wordTerm, synonyms []alternative) (out []a
 		out = append(out, alternative{words: [][]string{inflections}, share: inflectionShare})
 	}
 	out = append(append(out, r.splitAlternatives(t)...), synonyms...)
-	var compounds []string
-	for _, word := range r.compoundsWith(t) {
-		compounds = r.ownTerms(compounds, word, true, func(l string) bool { return l == "" || writesClosedCompounds(l) })
-	}
-	if len(compounds) > 0 {
+	if compounds := r.compoundTerms(t); len(compounds) > 0 {
 		out = append(out, alternative{words: [][]string{compounds}, share: compoundShare})
 	}
 	return out
@@ -165,7 +161,7 @@ func (t *wordTerm) listOf(a alternative, seg int, s *segView) wordList {
 	}
 	l := encodeList(found)
 	if long && key != "" {
-		d.cache.merged.put(key, l, len(d.postings)/mergedListsShare)
+		d.cache.merged.put(key, l, cap(l.list)+8*len(l.skips), len(d.postings)/mergedListsShare)
 	}
 	return l
 }

@@ -110,11 +110,11 @@ const skipEvery = 64
 // termCache caches what searches compute from long posting lists. Nothing in it is stored or
 // precomputed, because few terms are ever queried.
 type termCache struct {
-	skips          sync.Map // index of a term → []skip
-	openings       sync.Map // index of a term → []opening
-	languageCounts sync.Map // termLanguage → float64, see [Segment.countInLanguage]
-	chunks         sync.Map // language → bitmap
-	merged         mergedLists
+	skips          sync.Map               // index of a term → []skip
+	openings       sync.Map               // index of a term → []opening
+	languageCounts sync.Map               // termLanguage → float64, see [Segment.countInLanguage]
+	chunks         sync.Map               // language → bitmap
+	merged         boundedCache[wordList] // see [wordTerm.listOf]
 
 	compoundsOnce, tablesOnce sync.Once
 	compounds                 compoundIndex
@@ -124,28 +124,28 @@ type termCache struct {
 // mergedListsShare limits the merged lists of a segment to this fraction of its postings.
 const mergedListsShare = 8
 
-// mergedLists caches the posting lists of alternatives. It is emptied when it is full.
-type mergedLists struct {
-	mu    sync.Mutex
-	lists map[string]wordList
-	bytes int
+// boundedCache is a map that is emptied when it is full. It is safe for concurrent use.
+type boundedCache[V any] struct {
+	mu     sync.Mutex
+	values map[string]V
+	bytes  int
 }
 
-func (m *mergedLists) get(key string) (wordList, bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	l, ok := m.lists[key]
-	return l, ok
+func (c *boundedCache[V]) get(key string) (V, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, ok := c.values[key]
+	return v, ok
 }
 
-func (m *mergedLists) put(key string, l wordList, maxBytes int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	size := visibleListBytes + len(key) + cap(l.list) + 8*len(l.skips)
-	if m.bytes += size; m.bytes > maxBytes {
-		m.lists, m.bytes = nil, size
+func (c *boundedCache[V]) put(key string, v V, bytes, maxBytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	bytes += visibleListBytes + len(key)
+	if c.bytes += bytes; c.bytes > maxBytes {
+		c.values, c.bytes = nil, bytes
 	}
-	put(&m.lists, key, l)
+	put(&c.values, key, v)
 }
 
 // skip is a position in a posting list where decoding can resume.

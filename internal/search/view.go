@@ -17,6 +17,7 @@ type View struct {
 	revision  uint64
 	analyzer  analyzerVersion // the oldest that any of its terms were made by
 	shared    *viewShared
+	compounds *boundedCache[[]string] // see [searchRun.compoundTerms]
 
 	restricted    bool // see [View.Restrict]; total then covers only the visible chunks
 	visibleChunks int
@@ -175,7 +176,7 @@ func (v *View) Pending() int {
 
 // layOut assigns each segment its base and computes the totals that searches need.
 func (v *View) layOut() {
-	v.chunks, v.total, v.languages = 0, 0, nil
+	v.chunks, v.total, v.languages, v.compounds = 0, 0, nil, new(boundedCache[[]string])
 	for i := range v.segs {
 		sv := &v.segs[i]
 		sv.base = uint32(v.chunks)
