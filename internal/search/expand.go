@@ -10,7 +10,7 @@ import (
 )
 
 // Query expansion lets a word match more than its own forms: its synonyms, inflections that no
-// stemmer covers, its spelling as two words, and compounds that contain it. A word and its
+// stemmer covers, its other spellings, and compounds that contain it. A word and its
 // alternatives score as one term, so a rare alternative does not outweigh the word.
 
 // The weights of alternatives, relative to the word as it was typed.
@@ -63,6 +63,11 @@ func (r *searchRun) alternativesOf(t *wordTerm, synonyms []alternative) (out []a
 	inflections := r.hindiInflections(t.Word)
 	if variant := r.acronymVariant(&t.QueryTerm); variant != "" {
 		inflections = r.ownTerms(inflections, variant, t.Stem, func(string) bool { return true })
+	}
+	for _, language := range r.view.languages {
+		if other := analysis.Respell(t.Word, language); other != t.Word {
+			inflections = r.ownTerms(inflections, other, t.Stem, func(string) bool { return true })
+		}
 	}
 	if len(inflections) > 0 {
 		out = append(out, alternative{words: [][]string{inflections}, share: inflectionShare})

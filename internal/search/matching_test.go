@@ -263,6 +263,7 @@ func TestHiddenDocumentsJoinAndSplitNoWords_K3_INV17(t *testing.T) {
 
 func TestVariantsOfLettersAndDigitsMatchEachOther_K3(t *testing.T) {
 	for _, variants := range [][]string{{"کوچک", "كوچك"}, {"علی", "علي", "على"}, {"جميل", "جمـيل"}, {"مدرسة", "مدرسه"}, {"हिन्दी", "हिंदी"}, {"ज़रूर", "जरूर"}, {"हँसी", "हंसी"},
+		{"दूसरा", "दुसरा"}, {"बिल्कुल", "बिलकुल"}, {"और", "अाैर"}, {"শ্রেণী", "শ্রেণি"}, {"పూజ", "పుజ"}, {"അവൻ", "അവന്\u200d"}, {"ڕۆژ", "رۆژ"},
 		{"1403", "۱۴۰۳", "١٤٠٣", "१४०३", "๑๔๐๓", "১৪০৩"}} {
 		for _, language := range []string{"", "ar"} {
 			v := texts(t, language, variants...)
@@ -278,8 +279,35 @@ func TestVariantsOfLettersAndDigitsMatchEachOther_K3(t *testing.T) {
 	}
 }
 
+// Each case is named after the Lucene filter that unifies its spellings.
+func TestNormalizedSpellingsMatchEachOther_K3(t *testing.T) {
+	for name, c := range map[string]struct{ language, a, b string }{
+		"Apostrophe":          {"tr", "Ankara'da", "Ankara"},
+		"Arabic":              {"ar", "إسلام", "اسلام"},
+		"CJKWidth, kana":      {"ja", "ｶﾞｲﾄﾞ", "ガイド"},
+		"CJKWidth, Latin":     {"ja", "ＵＳＢ３", "usb3"},
+		"Elision":             {"fr", "l’avion", "avion"},
+		"German":              {"de", "Größe", "Groesse"},
+		"GreekLowerCase":      {"el", "ΟΔΟΣ", "οδός"},
+		"IrishLowerCase":      {"ga", "nAthair", "n-athair"},
+		"Persian, non-joiner": {"fa", "کتاب\u200cها", "کتاب ها"},
+		"Romanian":            {"ro", "informații", "informaţii"},
+		"Romanian, verb":      {"ro", "citește", "citeşte"},
+		"Scandinavian":        {"da", "blåbærgrød", "blåbärgröd"},
+		"Serbian":             {"sr", "љубичица", "ljubičica"},
+		"Serbian, dj":         {"sr", "Đorđe", "Djordje"},
+		"TurkishLowerCase":    {"tr", "IŞIK", "ışık"},
+	} {
+		for written, typed := range map[string]string{c.a: c.b, c.b: c.a} {
+			if hits := find(t, texts(t, c.language, written, "nothing"), reading(words(typed))).Hits; len(hits) != 1 || hits[0].DocumentID != written {
+				t.Errorf("%s: %s finds %v, want %s", name, typed, ids(hits), written)
+			}
+		}
+	}
+}
+
 func TestOnlyASnapshotWithVariantsOfTheThirdReleaseIsRenewed_H3(t *testing.T) {
-	for text, want := range map[string]bool{"wheat école пшеница": false, "اتاق ۴۰۲": true} {
+	for text, want := range map[string]bool{"wheat école пшеница": false, "اتاق ۴۰۲": true, "blåbær": true, "दूसरा": true, "ｶ ﾞ": true} {
 		for _, third := range []bool{false, true} {
 			v, stored := texts(t, "", text), new(bytes.Buffer)
 			if third {

@@ -34,7 +34,7 @@ const (
 	// hasSpellings marks the terms of the third analyzer, which only adds to those of the second.
 	// So the second release can use such a snapshot. It ignores the flag, and drops it when it saves.
 	hasSpellings = 4
-	hasVariants  = 8 // likewise for the analyzer that followed the third
+	hasVariants  = 128 // likewise for the analyzer that followed the third; 8 is retired
 
 	lacksLow   = 1 << 31
 	hasCodes   = 1 << 30 // the codes follow the planes

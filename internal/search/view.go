@@ -28,7 +28,7 @@ type analyzerVersion uint8
 
 const (
 	analyzerCurrent analyzerVersion = iota
-	analyzerThird                   // no folded forms of digits and of Arabic and Indic letters
+	analyzerThird                   // lacks the terms of [analysis.HasVariants]
 	analyzerSecond                  // no spellings, table rows, or derived forms of numbers
 	analyzerFirst                   // of the first release, with its own snapshot version
 )

@@ -10,13 +10,13 @@ import (
 
 // letterFolder replaces letters that Unicode does not decompose with their usual ASCII spelling.
 var letterFolder = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th",
-	"ħ", "h", "ŧ", "t", "ı", "i", "ŋ", "n", halfNa, "ं")
+	"ħ", "h", "ŧ", "t", "ı", "i", "ŋ", "n")
 
-// umlautExpander replaces umlauts with their two-letter ASCII spelling.
-var umlautExpander = strings.NewReplacer("ä", "ae", "ö", "oe", "ü", "ue", "ø", "oe", "å", "aa")
+// umlautExpander replaces umlauts and đ with their two-letter ASCII spelling.
+var umlautExpander = strings.NewReplacer("ä", "ae", "ö", "oe", "ü", "ue", "ø", "oe", "å", "aa", "đ", "dj")
 
 // StripAccents returns a lower-case word without its accents, and with the letters and digits of
-// [foldLetter] in place of their variants.
+// [foldLetter] and [foldIndic] in place of their variants.
 func StripAccents(word string) string {
 	if IsASCII(word) {
 		return word
@@ -67,7 +67,7 @@ func decomposeAndStrip(word string) string {
 			b.WriteRune(r)
 		}
 	}
-	return letterFolder.Replace(norm.NFC.String(b.String()))
+	return letterFolder.Replace(norm.NFC.String(foldIndic(b.String())))
 }
 
 // isAccent reports whether a word stays readable without the mark r. The marks of Indic scripts
@@ -80,7 +80,7 @@ func isAccent(r rune) bool {
 // distinct and frequent letters.
 func expandUmlauts(word, language string) string {
 	switch language {
-	case "fi", "et", "hu", "tr", "az":
+	case "fi", "et", "hu", "tr", "az", "vi":
 		return word
 	}
 	return umlautExpander.Replace(word)

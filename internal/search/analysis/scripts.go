@@ -9,9 +9,6 @@ import (
 // firstVariant is below every character that [foldLetter] changes.
 const firstVariant = 0x0600
 
-// halfNa is one of two ways to write a nasal in Hindi: हिन्दी or हिंदी.
-const halfNa = "न्"
-
 // foldLetter maps the characters that keyboards and writers use for one another to one of them. It
 // returns -1 for a character that may be left out.
 func foldLetter(r rune) rune {
@@ -24,18 +21,10 @@ func foldLetter(r rune) rune {
 		return 'ه'
 	case 'ٱ': // alef wasla
 		return 'ا'
-	case '\u0640', '\u093C', '\u09BC', '\u0A3C': // tatweel; nukta in Devanagari, Bengali and Gurmukhi
+	case 'ڕ', 'ڒ': // Kurdish trilled reh
+		return 'ر'
+	case '\u0640': // tatweel
 		return -1
-	case '\u0901': // candrabindu
-		return '\u0902'
-	case '\u0945': // the Devanagari vowels of loanwords
-		return '\u0947'
-	case '\u0949':
-		return '\u094B'
-	case 'ऍ':
-		return 'ए'
-	case 'ऑ':
-		return 'ओ'
 	}
 	if !unicode.IsDigit(r) {
 		return r
@@ -47,9 +36,43 @@ func foldLetter(r rune) rune {
 	return '0' + (r-zero)%10
 }
 
-// HasVariants reports whether text has letters or digits that [StripAccents] folds, other than accented ones.
+// HasVariants reports whether the terms of an earlier release have characters that are now analyzed differently.
 func HasVariants(text []byte) bool {
-	return bytes.Contains(text, []byte(halfNa)) || bytes.ContainsFunc(text, func(r rune) bool {
-		return r >= firstVariant && (foldLetter(r) != r || strings.ContainsRune("ۀۂۓऩऱऴ", r)) // these decompose into such letters
+	return bytes.ContainsFunc(text, func(r rune) bool {
+		return r == 'æ' || r == 'đ' || r >= firstVariant && (isIndic(r) || foldLetter(r) != r || strings.ContainsRune("ۀۂۓ\u3099\u309A", r))
 	})
+}
+
+// newReplacer returns a replacer for pairs of an old and a new text, separated by white space.
+func newReplacer(pairs string) *strings.Replacer {
+	return strings.NewReplacer(strings.Fields(pairs)...)
+}
+
+// newSwapper is like newReplacer, but replaces in both directions.
+func newSwapper(pairs string) *strings.Replacer {
+	list := strings.Fields(pairs)
+	for i := range len(list) {
+		list = append(list, list[i^1])
+	}
+	return strings.NewReplacer(list...)
+}
+
+var (
+	nordicLetters    = newSwapper("æ ä  ø ö")
+	romanianLetters  = newSwapper("ș ş  ț ţ") // the stemmer treats comma and cedilla differently
+	serbianAlphabets = newSwapper(`љ lj  њ nj  џ dž  а a  б b  в v  г g  д d  ђ đ  е e  ж ž  з z  и i  ј j  к k
+		л l  м m  н n  о o  п p  р r  с s  т t  ћ ć  у u  ф f  х h  ц c  ч č  ш š`)
+)
+
+// Respell returns a lower-case word in the other letters that a language is typed in, or else the word.
+func Respell(word, language string) string {
+	switch language {
+	case "da", "nb", "nn", "no", "sv":
+		return nordicLetters.Replace(word)
+	case "ro":
+		return romanianLetters.Replace(word)
+	case "sr", "hr", "bs": // language detection confuses them
+		return serbianAlphabets.Replace(word)
+	}
+	return word
 }

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -160,6 +161,9 @@ func (t *Tokenizer) scanDense(text string, start int) int {
 		}
 		if class != classDense && !unicode.IsMark(r) {
 			break
+		}
+		if rest := text[at+size:]; strings.HasPrefix(rest, "ﾞ") || strings.HasPrefix(rest, "ﾟ") {
+			size += len("ﾞ") // half-width ｶﾞ is one character, ガ
 		}
 		if before >= 0 {
 			t.emitSpan(text, before, at+size, Token{Counted: true, Dense: true})
