@@ -35,7 +35,7 @@ func (v *View) Count(ctx context.Context, q Query) (Corpus, error) {
 		out.Frequencies[t.Word] = int64(t.df)
 	}
 	out.Profiles = v.profileStatistics(terms)
-	r.terms, _ = weighTerms(terms)
+	r.terms, _ = weighTerms(terms, 0)
 	r.findSoleMatch()
 	out.ExactDocuments = r.sole.documents
 	return out, nil

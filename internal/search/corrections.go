@@ -156,7 +156,7 @@ func (r *searchRun) addCorrections(words []analysis.QueryTerm) []analysis.QueryT
 		if c.Kind == CorrectionOfUnknown { // the correction stands in for the word in the highest possible score
 			words[at].Whole, added.Derived = true, analysis.DerivedCorrection
 		}
-		if find(word) < 0 && !analysis.IsStopWord(word) {
+		if find(word) < 0 && !analysis.IsStopWord(word) && !analysis.IsQuestionWord(word) {
 			words = append(words, r.plainTerm(added))
 		}
 	}
@@ -164,7 +164,7 @@ func (r *searchRun) addCorrections(words []analysis.QueryTerm) []analysis.QueryT
 }
 
 // restsOnCorrection reports whether a chunk matches the correction of a word that may be right, and no
-// more than half of the query as it was typed.
+// more than half of the query as it was typed. If corrections are half of the query, so does every semantic match.
 func (r *searchRun) restsOnCorrection(chunk uint32) bool {
 	if !slices.ContainsFunc(r.query.Corrections, func(c Correction) bool { return c.Kind == CorrectionOfUnknown }) {
 		return false
@@ -173,16 +173,18 @@ func (r *searchRun) restsOnCorrection(chunk uint32) bool {
 		return true
 	}
 	seg := r.view.segmentAt(chunk)
-	corrected, typed, all := false, 0.0, 0.0
+	corrected, guessed, typed, all := false, 0.0, 0.0, 0.0
 	for i := range r.terms {
 		switch t, has := &r.terms[i], r.contains(&r.terms[i], seg, chunk-r.view.segs[seg].base); {
 		case t.Derived == analysis.DerivedCorrection:
-			corrected, all = corrected || has, all+t.idf/correctionWeight
+			corrected = corrected || has || r.result.matches.of(chunk).isIdentifiedBy(t.Word)
+			guessed, all = guessed+t.idf/correctionWeight, all+t.idf/correctionWeight
 		case has:
 			typed, all = typed+t.idf, all+t.idf
 		default:
 			all += t.idf
 		}
 	}
+	corrected = corrected || r.result.Plan.Mode != ModeKeyword && guessed >= all/2
 	return corrected && typed <= all/2*(1+weightTolerance)
 }

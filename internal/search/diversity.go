@@ -11,9 +11,10 @@ import (
 // The similarity of two chunks of a document is 0 up to a cosine of dissimilarCosine, and 1 from
 // duplicateCosine on.
 const (
-	dissimilarCosine  = 0.6
-	duplicateCosine   = 0.95
-	defaultSimilarity = 0.5 // for chunks without vectors in a common space
+	dissimilarCosine   = 0.6
+	duplicateCosine    = 0.95
+	defaultSimilarity  = 0.5 // for chunks without vectors in a common space
+	samePageSimilarity = 0.3 // in a long document that the query names, so that one page does not fill the hits
 )
 
 // minDiverseDocuments is how many documents the candidates must span for a diverse result.
@@ -68,10 +69,15 @@ func (r *Result) Similarity(a, b *Hit) float64 { return r.similarity(a.chunk, b.
 // similarity returns how similar two chunks of one document are, 0..1. It is lower in a document that the
 // query names, where demoted chunks would make way for those of documents that were not asked for.
 func (r *Result) similarity(a, b uint32) float64 {
-	if d := r.matches.of(a); d != nil {
-		return (1 - d.lift) * r.vectorSimilarity(a, b)
+	d, similarity := r.matches.of(a), r.vectorSimilarity(a, b)
+	if d == nil {
+		return similarity
 	}
-	return r.vectorSimilarity(a, b)
+	similarity *= 1 - d.focus
+	if s := r.view.segmentOf(a); s.seg.page(a-s.base) > 0 && s.seg.page(a-s.base) == s.seg.page(b-s.base) {
+		return max(similarity, samePageSimilarity*d.lift)
+	}
+	return similarity
 }
 
 func (r *Result) vectorSimilarity(a, b uint32) float64 {

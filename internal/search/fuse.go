@@ -47,6 +47,9 @@ const (
 	strongKeywordScore = 0.4 // most of a short query
 )
 
+// namedKeywordWeight is the most for a query that names a long document: a rare name does not make its other words reliable.
+const namedKeywordWeight = 0.7
+
 // keywordWeight returns the weight of the keyword score in convex fusion. Unless the query sets
 // it, the best keyword candidate determines it. If no candidate matches more than a common word,
 // keywords count little. If one matches many rare words, they outweigh vectors.
@@ -61,7 +64,9 @@ func (r *searchRun) keywordWeight() float64 {
 		share = min(1, best/r.bound)
 	}
 	e := max(best/strongBM25, share/strongKeywordScore)
-	return localShare*local + (1-localShare)*e*e/(1+e*e)
+	w := e * e / (1 + e*e)
+	w -= r.result.matches.lift * max(0, w-namedKeywordWeight)
+	return localShare*local + (1-localShare)*w
 }
 
 // bestKeywordScore returns the highest BM25 score of any candidate. Here a word in the document's

@@ -14,6 +14,10 @@ const (
 	bm25B  = 0.75
 )
 
+// lengthNormalization returns BM25's b. The chunks of a long document are cut to one size, so a short one is a
+// fragment such as a page header, and not a concise answer.
+func (r *searchRun) lengthNormalization() float64 { return bm25B * (1 - r.result.matches.lift) }
+
 // wordTerm is a query word with its posting lists. Its forms in several languages count as one
 // word, with one IDF from the sum of their frequencies.
 type wordTerm struct {
@@ -176,7 +180,7 @@ func (r *searchRun) prepareTerms(ctx context.Context) error {
 		r.typed = typedWords(terms)
 	}
 	r.result.matches.discountIdentifiers(terms)
-	r.terms, r.bound = weighTerms(terms)
+	r.terms, r.bound = weighTerms(terms, r.result.matches.lift)
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {
 		r.result.Weights[r.terms[i].Word] = r.terms[i].idf

@@ -48,7 +48,7 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 		for range 5 {
 			text += fmt.Sprintf("%03d ", r.IntN(words))
 		}
-		w := v.scoreWords(v.lookUp(analysis.AnalyzeQuery(text, nil)), v.acquireAccumulator(), (&searchRun{view: v}).averageLength())
+		w := v.scoreWords(v.lookUp(analysis.AnalyzeQuery(text, nil)), v.acquireAccumulator(), (&searchRun{view: v}).averageLength(), bm25B)
 		defer w.sums.release()
 		if !skipping {
 			w.read(b.Context(), len(w.unread))

@@ -19,6 +19,7 @@ import (
 
 const (
 	maxOpeningChunks = 3
+	maxDatedChunks   = 150     // see [Segment.labeledChunks]
 	maxLabelBytes    = 128     // a longer metadata value is prose
 	maxLabels        = 32      // of one document
 	labelBlock       = 1 << 14 // documents whose labels are indexed again if one of them changes
@@ -249,6 +250,25 @@ func (t *wordTerm) appendLabels(out []uint64, years []string) []uint64 {
 		}
 	}
 	return out
+}
+
+// labeledChunks returns for how many chunks of a document one of its labels counts. A year that only the date has
+// must not outweigh the text of a long document: the report on one year is written in the next.
+func (s *Segment) labeledChunks(doc uint32, word string) int {
+	n, desc := s.chunksOf(doc), s.descs[doc].Load()
+	if n <= maxDatedChunks || !isYear(word) || strings.Contains(desc.name, word) {
+		return n
+	}
+	for e := range desc.metadata.All {
+		if strings.Contains(e.Value, word) {
+			return n
+		}
+	}
+	return maxDatedChunks
+}
+
+func isYear(word string) bool {
+	return len(word) == len("2006") && isNumber(word) && (word[:2] == "19" || word[:2] == "20")
 }
 
 func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" }

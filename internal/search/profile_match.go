@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"strings"
 	"unicode"
 
+	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/profile"
 )
 
@@ -42,6 +44,7 @@ type matchedDocument struct {
 	chunks      chunkRange // numbered within the view
 	match       float64    // see [profile.Collection.Match]
 	lift        float64    // see [profile.Lift]
+	focus       float64    // the match times [profile.Counts.Focus]
 }
 
 // isIdentifiedBy reports whether a query word names the document, which may be nil.
@@ -54,7 +57,7 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 	const maxYears = 4
 	var years []string
 	for i := range terms {
-		if w := terms[i].Word; len(w) == len("2006") && isNumber(w) && len(years) < maxYears {
+		if w := terms[i].Word; isYear(w) && len(years) < maxYears {
 			years = append(years, w)
 		}
 	}
@@ -112,7 +115,7 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		}
 	}
 	for d := range v.labeled(w.labels) {
-		if !add(d.seg, d.doc, v.segs[d.seg].seg.chunksOf(d.doc)) {
+		if !add(d.seg, d.doc, v.segs[d.seg].seg.labeledChunks(d.doc, w.term.Word)) {
 			return to, -1
 		}
 	}
@@ -126,15 +129,18 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 // countCommonLabels completes the totals of common words. It takes a step for each labeled document, so it is left
 // out unless the query has an identifier.
 func (v *View) countCommonLabels(words []profileWord) {
+	const maxCounted = 1 << 16 // chunks
 	for i := range words {
 		w, labeled := &words[i], 0
 		if !w.common {
 			continue
 		}
 		for d := range v.labeled(w.labels) {
-			labeled += v.segs[d.seg].seg.chunksOf(d.doc)
+			if labeled += v.segs[d.seg].seg.chunksOf(d.doc); labeled >= maxCounted {
+				break
+			}
 		}
-		w.Total = max(w.Total, int64(labeled))
+		w.Total = max(w.Total, int64(min(labeled, maxCounted)))
 	}
 }
 
@@ -148,7 +154,7 @@ func (w *profileWord) chunksWith(v *View, d docRef) (n int) {
 	}
 	s := v.segs[d.seg].seg
 	if s.hasLabel(d.doc, w.labels) {
-		return s.chunksOf(d.doc)
+		n = s.labeledChunks(d.doc, w.term.Word)
 	}
 	for i := range w.term.lists {
 		if l := &w.term.lists[i]; l.seg == d.seg {
@@ -183,6 +189,7 @@ type documentMatches struct {
 	documents   []matchedDocument // in the order of their chunks
 	identifiers []identifier
 	best        map[string]float64 // see [profile.Statistics]
+	lift, focus float64            // the highest in all indexes of a search; lift counts only long documents
 }
 
 // identifier is a query word that names documents.
@@ -204,7 +211,7 @@ func (m *documentMatches) of(chunk uint32) *matchedDocument {
 
 // matchDocuments finds the allowed documents that the query names. A single word asks for itself.
 func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
-	if w := r.query.KeywordWeight; len(terms) < 2 || r.query.Mode == ModeHybrid && w != nil && *w == 0 {
+	if w := r.query.KeywordWeight; isOneWord(terms) || r.query.Mode == ModeHybrid && w != nil && *w == 0 {
 		return m
 	}
 	if r.query.Corpus == nil && !r.view.hasProfiles() {
@@ -235,6 +242,11 @@ func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
 	return m
 }
 
+// isOneWord reports whether a query has at most one word, apart from corrections.
+func isOneWord(terms []wordTerm) bool {
+	return len(terms) < 2 || len(terms) == 2 && (terms[1].Derived == analysis.DerivedCorrection || terms[1].Derived == analysis.DerivedVariant)
+}
+
 // rate turns the scores into matches, and drops the documents without one.
 func (m *documentMatches) rate(words []profileWord, all profile.Collection) {
 	top := 0.0
@@ -247,11 +259,14 @@ func (m *documentMatches) rate(words []profileWord, all profile.Collection) {
 		if match == 0 {
 			continue
 		}
+		if m.focus = max(m.focus, match*w.Focus()); w.IsLong() {
+			m.lift = max(m.lift, match*w.Reach())
+		}
 		m.identifiers = append(m.identifiers, identifier{w.Counts, w.term.Word, match * w.Reach(), idf(int(min(w.Total, all.Chunks)), int(all.Chunks))})
 		for i := range m.documents {
 			if d := &m.documents[i]; d.isIdentifiedBy(w.term.Word) {
 				match := all.Match(d.score, rival, top)
-				d.match, d.lift = max(d.match, match), max(d.lift, match*w.Reach())
+				d.match, d.lift, d.focus = max(d.match, match), max(d.lift, match*w.Reach()), max(d.focus, match*w.Focus())
 			}
 		}
 	}
@@ -261,10 +276,12 @@ func (m *documentMatches) rate(words []profileWord, all profile.Collection) {
 // identifiedDocuments returns the allowed documents with an identifier in their profiles, in the view's order.
 func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collection) (out []matchedDocument) {
 	var identifiers map[docRef][]string
+	hasName := false // of long documents; a year then only chooses among them
 	for _, w := range words {
-		if !all.IsIdentifier(w.Counts) || w.IsWeak() && isWrittenAsCommonWord(r.query.Text, w.term.Word) {
+		if !all.IsIdentifier(w.Counts) || w.IsWeak() && isWrittenAsCommonWord(r.query.Corrections.ForHighlights(r.query.Text), w.term.Word) {
 			continue
 		}
+		hasName = hasName || w.IsLong() && !isYear(w.term.Word)
 		for _, e := range w.docs {
 			if _, ok := r.firstAllowedOf(namedDoc{seg: e.seg, doc: e.doc}); ok {
 				put(&identifiers, e.docRef, append(identifiers[e.docRef], w.term.Word))
@@ -272,6 +289,9 @@ func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collect
 		}
 	}
 	for d, words := range identifiers {
+		if hasName && !slices.ContainsFunc(words, func(w string) bool { return !isYear(w) }) {
+			continue
+		}
 		s := &r.view.segs[d.seg]
 		out = append(out, matchedDocument{docRef: d, identifiers: words,
 			chunks: chunkRange{s.base + s.seg.docStart[d.doc], s.base + s.seg.docStart[d.doc+1]}})
@@ -373,7 +393,7 @@ func (r *searchRun) markMatchedDocuments() {
 					c.implied += t.idf * d.match * id.Implied(int(d.chunks.to-d.chunks.from))
 				}
 			}
-			if c.lift < id.lift && c.bm25 > 0 && id.IsMention(r.view.documentLength(c.chunk)) && r.view.hasInText(t, c.chunk) {
+			if c.lift < id.lift && (!id.IsLong() || !isYear(id.word)) && c.bm25 > 0 && id.IsMention(r.view.documentLength(c.chunk)) && r.view.hasInText(t, c.chunk) {
 				c.lift = id.lift
 			}
 		}
@@ -387,8 +407,23 @@ func (v *View) documentLength(chunk uint32) int {
 }
 
 // liftMatchedDocuments raises the fused scores of their chunks.
+//
+// The constants of the boost suit scores that consist mostly of keywords. Cosines lie much closer together, so with
+// a low keyword weight the full lift would act as a filter, while implied words would count for nothing.
 func (r *searchRun) liftMatchedDocuments() {
+	m, w := &r.result.matches, namedKeywordWeight
+	if len(m.identifiers) == 0 {
+		return
+	}
+	if r.result.Plan.Mode == ModeHybrid && r.query.Fusion == FusionConvex {
+		w = min(w, r.result.Plan.KeywordWeight)
+	}
+	strength := math.Pow(w/namedKeywordWeight, 1.5)
 	for i := range r.found {
-		r.found[i].score = profile.Lift(r.found[i].score, r.found[i].lift)
+		c := &r.found[i]
+		if r.bound > 0 {
+			c.score += (1 - c.score) * min(1, 2*m.focus*(namedKeywordWeight-w)*c.implied/r.bound)
+		}
+		c.score = profile.Lift(c.score, c.lift*strength)
 	}
 }

@@ -70,6 +70,52 @@ func TestAComparisonGetsBothDocuments_C5(t *testing.T) {
 	}
 }
 
+func TestAYearChoosesAmongTheNamedDocumentsByTheirText_C5(t *testing.T) {
+	docs := contracts(8, 400)
+	for i := range docs {
+		year := 2020 + i%4
+		docs[i].Title, docs[i].Date = []string{"Acme", "Globex"}[i/4], time.Date(year+1, 2, 1, 0, 0, 0, 0, time.UTC)
+		for c := range 300 {
+			docs[i].Chunks[c].Text = fmt.Sprint("results of ", year)
+		}
+	}
+	hits := find(t, indexOf(t, docs...), topTen("Acme 2021 notice period")).Hits
+	if ids(hits)[0] != "c001/399" || slices.ContainsFunc(hits, func(h search.Hit) bool { return h.DocumentID >= "c004" && h.Parts.Document > 0 }) {
+		t.Errorf("hits %+v, want Acme's report on 2021 first, and no boost for Globex", hits)
+	}
+}
+
+func TestFragmentsAndOnePageDoNotFillTheHitsOfANamedDocument_C5(t *testing.T) {
+	docs := contracts(4, 400)
+	docs[0].Title = "Acme"
+	for c := range docs[0].Chunks {
+		chunk := &docs[0].Chunks[c]
+		chunk.Page = 1 + c/20
+		switch {
+		case c >= 20 && c < 40 || c == 390:
+			chunk.Text = "dividends are paid in May, and the board decides on further dividends once the auditors have signed"
+		case c%20 == 0:
+			chunk.Text = "dividends"
+		}
+	}
+	if got := ids(find(t, indexOf(t, docs...), topTen("Acme dividends")).Hits); !slices.Equal(got[:2], []string{"c000/20", "c000/390"}) {
+		t.Errorf("hits %v", got)
+	}
+}
+
+func TestWithALowKeywordWeightTheBoostIsNoFilter_C5(t *testing.T) {
+	docs := contracts(4, 300)
+	for i := range docs {
+		docs[i].Embeddings = slices.Repeat(in("en", "", "", 0.6, 0.8).Embeddings, 300)
+	}
+	docs[2].Title, docs[1].Embeddings[7] = "Acme", in("en", "", "", 0.8, 0.6).Embeddings[0]
+	q := search.Query{Text: "Acme holidays", KeywordWeight: new(0.1)}
+	q.Vectors = append(q.Vectors, queryVector(1, 0))
+	if hits := find(t, indexOf(t, docs...), q).Hits; ids(hits)[0] != "c001/7" || hits[1].Parts.Document == 0 {
+		t.Errorf("hits %v, want the far closer chunk and then the named document", ids(hits))
+	}
+}
+
 func TestALongDocumentDoesNotBuryANoteOnItsSubject_C5(t *testing.T) {
 	docs := append(contracts(5, 300), in("en", "note", "Acme extended the notice period"))
 	docs[0].Title = "Acme"

@@ -102,7 +102,7 @@ func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
 		return err
 	}
 	step(&plan.AnalyzeTime)
-	r.words = v.scoreWords(r.terms, sums, r.averageLength())
+	r.words = v.scoreWords(r.terms, sums, r.averageLength(), r.lengthNormalization())
 	if plan.Allowed < plan.Chunks/8 { // with more, the test costs more than the scores that it saves
 		r.words.only = slices.Clone(r.allowed)
 	}

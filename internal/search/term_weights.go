@@ -25,7 +25,9 @@ const jointWeight = 0.6
 // common words would drown them out. Normalised by all the words that the knowledge base lacks,
 // keyword scores would also be negligible next to cosines. So the longer the query, the faster a
 // word's weight falls with its frequency, and the score is normalised by only a few words.
-func weighTerms(terms []wordTerm) ([]wordTerm, float64) {
+//
+// named, 0..1, is how clearly the query names a long document. That settles the topic, so weights need not fall.
+func weighTerms(terms []wordTerm, named float64) ([]wordTerm, float64) {
 	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.Whole && t.df == 0 })
 	n, highest := 0, 0.0
 	for i := range terms {
@@ -48,7 +50,7 @@ func weighTerms(terms []wordTerm) ([]wordTerm, float64) {
 		return terms, maxBM25(terms)
 	}
 	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.df == 0 })
-	return weighLongQuery(terms, highest, float64(n)/shortQueryWords)
+	return weighLongQuery(terms, highest, float64(n)/shortQueryWords, named)
 }
 
 // A long query in which no word stands out describes a subject, and repeats the important words.
@@ -60,14 +62,14 @@ const (
 
 // weighLongQuery weights a query that is excess times as long as a short one. All terms must occur
 // in the index.
-func weighLongQuery(terms []wordTerm, highest, excess float64) ([]wordTerm, float64) {
+func weighLongQuery(terms []wordTerm, highest, excess, named float64) ([]wordTerm, float64) {
 	power, few, repeats := min(2, math.Log2(excess)), max(2, int(math.Round(shortQueryWords/excess))), 0
 	if !standsOut(terms, highest) {
 		power, few, repeats = power*subjectPower, max(few, subjectWords), maxRepeats
 	}
 	for i := range terms {
 		t := &terms[i]
-		t.idf *= math.Pow(t.idf/highest, power) * float64(1+min(t.Repeats, repeats))
+		t.idf *= math.Pow(t.idf/highest, power*(1-named)) * float64(1+min(t.Repeats, repeats))
 	}
 	byWeight := slices.SortedFunc(slices.Values(terms), func(a, b wordTerm) int { return cmp.Compare(b.idf, a.idf) })
 	if len(byWeight) > analysis.MaxQueryTerms {

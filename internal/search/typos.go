@@ -61,7 +61,7 @@ func (r *searchRun) checkWords(ctx context.Context, text string, suspects []anal
 		if documents > 0 {
 			proposals = &out.Rare
 		}
-		if documents > maxRareDocuments || len(*proposals) == maxCheckedWords {
+		if documents > maxRareDocuments || documents > 0 && isTooShort(word) || len(*proposals) == maxCheckedWords {
 			continue
 		}
 		if synonyms == nil {
@@ -154,6 +154,9 @@ func (r *searchRun) firstAllowedOf(n namedDoc) (uint32, bool) {
 func (r *searchRun) closestWord(t *wordTerm) string {
 	word := t.Word
 	found := r.spellingsNear(word, 1, false)
+	if isTooShort(word) { // only a missing letter
+		return r.likeliest(word, slices.DeleteFunc(found, isTooShort))
+	}
 	if len(found) == 0 {
 		short := analysis.CountLetters(word) < wrongInitialLetters
 		found = slices.DeleteFunc(r.spellingsNear(word, 1, true), func(w string) bool { return short && hasWrongKey(word, w) })
@@ -167,6 +170,13 @@ func (r *searchRun) closestWord(t *wordTerm) string {
 	if len(found) == 0 {
 		found = r.inflectionsNear(word)
 	}
+	return r.likeliest(word, found)
+}
+
+func isTooShort(word string) bool { return analysis.CountLetters(word) < analysis.MinTypoLetters }
+
+// likeliest returns the closest of the found words and then the most frequent, or "".
+func (r *searchRun) likeliest(word string, found []string) string {
 	slices.Sort(found)
 	if found = slices.Compact(found); len(found) < 2 {
 		return strings.Join(found, "")

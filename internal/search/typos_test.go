@@ -60,6 +60,23 @@ func TestAHitThatRestsOnTheCorrectionOfAPossibleWordHasLowConfidence_K3(t *testi
 	}
 }
 
+func TestAHitThatLacksTheCorrectionMayStillRestOnIt_K3(t *testing.T) {
+	v := indexOf(t, in("en", "word", "Adsorption needs a porous surface.", 0, 1), in("en", "meaning", "Gases cling to charcoal.", 1, 0))
+	q := search.Query{Text: "absorption", Calibrated: true, KeywordWeight: new(0.1)}
+	q.Vectors, q.Corrections = append(q.Vectors, queryVector(1, 0)), correct(t, v, q).Corrections
+	if r := find(t, v, q); r.Hits[0].DocumentID != "meaning" || !r.LowConfidence {
+		t.Errorf("found %v, low confidence: %v", ids(r.Hits), r.LowConfidence)
+	}
+	docs := contracts(20, 9)
+	docs[3].Chunks[0].Text = "adsorption"
+	if r := findCorrected(t, indexOf(t, docs...), "absorption"); r.Hits[0].Parts.Document > 0 {
+		t.Error("the correction of a single word names a document")
+	}
+	if r := findCorrected(t, texts(t, "es", "estamos viendo"), "viñedo"); len(r.Hits) != 1 || !r.LowConfidence {
+		t.Error("a word with an accent was taken for a slip")
+	}
+}
+
 func TestATypoInOneDocumentDoesNotHideTheRightSpelling_K3_INV17(t *testing.T) {
 	docs := []search.SegmentDoc{in("en", "typo", "Send the invoise today."), in("en", "name", "Ask Martina.")}
 	for i := range 5 {
@@ -97,6 +114,7 @@ func TestTyposAreCorrected_K3(t *testing.T) {
 		"konfiguratoin":                     "", // two typos, one of them in the first letter
 		"confgiuratoin":                     "configuration",
 		"Where is Vanderslot?":              "Where is Vandersloot?",
+		"erro":                              "error",
 		"pasword":                           "passwords",
 		"libary":                            "libraries", //nolint:misspell // the typo under test
 		"contrakt":                          "contract",  // more frequent than contrast
@@ -110,7 +128,7 @@ func TestTyposAreCorrected_K3(t *testing.T) {
 			t.Errorf("%s: corrected to %q with %v, want %q", typed, got.Text, got.Corrections, want)
 		}
 	}
-	if got := correct(t, v, words("Clsuter boosk Clsuter")).Corrections; fmt.Sprint(got) != "[{Clsuter Cluster 0} {boosk books 1}]" {
+	if got := correct(t, v, words("Clsuter bouks Clsuter")).Corrections; fmt.Sprint(got) != "[{Clsuter Cluster 0} {bouks books 1}]" {
 		t.Errorf("reported %v", got)
 	}
 }

@@ -74,15 +74,21 @@ func EditDistance(a, b string) int {
 }
 
 // IsSlip reports whether typed differs from word by a slip of the fingers that hardly ever gives another
-// word: two swapped letters, a letter once instead of twice or the reverse, or a missing or extra letter
-// inside a long word. Both are in lower case. docs/benchmarks.md gives the error rate.
+// word. Both are in lower case, and docs/relevance.md gives the error rate. The slips are:
+//   - two swapped letters
+//   - a letter once instead of twice, or the reverse
+//   - a letter typed on both sides of its neighbour: subuject
+//   - a missing or extra letter inside a long word, or in the second place of any but a short one
 func IsSlip(typed, word string) bool {
 	const (
 		shortWord = 6 // the beginning and the ending of such a word distinguish it from many others
 		longWord  = 9
 	)
+	if strings.ContainsFunc(typed, func(r rune) bool { return BaseLetter(r) != r && !strings.ContainsRune(word, r) }) {
+		return false // an accent is typed on purpose: cuñado, cuando
+	}
 	a, b := []rune(strings.Map(BaseLetter, typed)), []rune(strings.Map(BaseLetter, word))
-	letters, head, tail := len(b), 0, 0
+	whole, letters, head, tail := a, len(b), 0, 0
 	var before rune
 	for ; len(a) > 0 && len(b) > 0 && a[0] == b[0]; head++ {
 		before, a, b = a[0], a[1:], b[1:]
@@ -91,10 +97,12 @@ func IsSlip(typed, word string) bool {
 		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
 	switch differing := slices.Concat(a, b); {
-	case letters <= shortWord && (head == 0 || tail < 2):
+	case CountLetters(typed) < MinTypoLetters, letters <= shortWord && (head == 0 || tail == 0 && len(differing) == 1):
 		return false
+	case len(a) == 1 && len(b) == 0 && head > 0 && tail >= 2 && (whole[head+2] == a[0] || head > 1 && whole[head-2] == a[0]):
+		return true
 	case len(differing) == 1:
-		return differing[0] == before || letters >= longWord && head >= 2 && tail >= 2
+		return differing[0] == before || tail >= 2 && (letters >= longWord && head > 0 || letters > shortWord && head == 1)
 	}
 	return len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
 }

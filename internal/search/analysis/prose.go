@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// MinTypoLetters is the length of the shortest word that is corrected.
+// MinTypoLetters is the length of the shortest word that may have a typo. Typed, it may lack a letter.
 const MinTypoLetters = 5
 
 // maxTypoBytes is the length of the longest.
@@ -24,7 +24,7 @@ func PlainWords(text string) (words []Range) {
 		}
 		field := strings.TrimRight(text[at:end], ".:")
 		isQuoted := slices.ContainsFunc(quoted, func(q Range) bool { return q.Start < end && at < q.End })
-		if len(field) >= MinTypoLetters && !inBackticks && !isQuoted && !strings.HasPrefix(text[end:], "(") && isProse(field) {
+		if len(field) >= MinTypoLetters-1 && !inBackticks && !isQuoted && !strings.HasPrefix(text[end:], "(") && isProse(field) {
 			words = appendPlainWords(words, field, at)
 		}
 		inBackticks = inBackticks != (strings.Count(field, "`")%2 == 1)
@@ -59,7 +59,7 @@ func appendPlainWords(words []Range, field string, offset int) []Range {
 		at := strings.Index(field, word)
 		_, first := utf8.DecodeRuneInString(word)
 		n := CountLetters(word)
-		if n >= MinTypoLetters && len(word) <= maxTypoBytes && !strings.ContainsFunc(word[first:], unicode.IsUpper) {
+		if n >= MinTypoLetters-1 && len(word) <= maxTypoBytes && !strings.ContainsFunc(word[first:], unicode.IsUpper) {
 			words = append(words, Range{offset + at, offset + at + len(word)})
 		}
 		field, offset = field[at+len(word):], offset+at+len(word)

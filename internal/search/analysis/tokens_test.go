@@ -65,3 +65,12 @@ func TestEditDistanceCountsASwapAsOneAndIgnoresAccents_K3(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyATypoThatSeldomGivesAWordIsASlip_K3(t *testing.T) {
+	for pair, want := range map[string]bool{"boosk books": true, "subuject subject": true, "cildren children": true, "pasword password": true,
+		"vrus virus": false, "cuñado cuando": false, "contact contract": false, "absorption adsorption": false, "caress cares": false} {
+		if typed, word, _ := strings.Cut(pair, " "); IsSlip(typed, word) != want {
+			t.Errorf("%s: want %v", pair, want)
+		}
+	}
+}

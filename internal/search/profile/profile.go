@@ -22,7 +22,6 @@ const (
 	minReach           = 0.005 // enough to break ties
 	shortChunks        = 4     // length of a document whose chunks need little context
 	mentionRatio       = 8     // of lengths; see [Counts.IsMention]
-	otherWordWeight    = 0.75  // relative to an identifier
 	minImplied         = 0.2
 	maxImplied         = 1.4
 	minMatch           = 0.1
@@ -51,10 +50,19 @@ func (w Counts) Reach() float64 {
 	return max(minReach, x*x/(1+x*x))
 }
 
+// IsLong reports whether the word has a document that gets at least half the lift.
+func (w Counts) IsLong() bool { return w.Longest >= halfReachChunks }
+
+// Focus returns how far a search is one within the documents of an identifier, 0..1. That takes only a few chunks.
+func (w Counts) Focus() float64 {
+	x := float64(max(0, w.Longest-1)) / shortChunks
+	return x * x / (1 + x*x)
+}
+
 // IsMention reports whether the chunks with an identifier in another document are lifted too. They are unless both
 // documents are long, so that a product's manual does not bury a note on that product.
 func (w Counts) IsMention(chunks int) bool {
-	return w.Longest < halfReachChunks || mentionRatio*int64(chunks) <= w.Longest
+	return !w.IsLong() || mentionRatio*int64(chunks) <= w.Longest
 }
 
 // Implied returns the share of an identifier's weight that a chunk without the word gets from its document. This
@@ -65,7 +73,7 @@ func (w Counts) Implied(chunks int) float64 {
 }
 
 // IsWeak reports whether the word may well be in its documents' profiles by chance: in the openings of short ones.
-func (w Counts) IsWeak() bool { return w.Inside < w.Span && w.Longest < halfReachChunks }
+func (w Counts) IsWeak() bool { return w.Inside < w.Span && !w.IsLong() }
 
 // Collection is the size of what is searched.
 type Collection struct{ Documents, Chunks int64 }
@@ -87,11 +95,7 @@ func (c Collection) Weight(w Counts, matching, chunks int) float64 {
 	if matching < chunks { // any word of a short document would seem frequent
 		length = max(length, float64(c.Chunks)/float64(c.Documents))
 	}
-	weight := max(0, math.Log(float64(matching)/length*float64(c.Chunks)/float64(max(1, w.Total))))
-	if !c.IsIdentifier(w) {
-		return otherWordWeight * weight
-	}
-	return weight
+	return max(0, math.Log(float64(matching)/length*float64(c.Chunks)/float64(max(1, w.Total))))
 }
 
 // Match returns how clearly the query names a document, 0..1. score is the sum of its words' weights, rival
