@@ -13,7 +13,7 @@ import (
 // single ones, and most later searches then need no store at all.
 const (
 	prefetchBlocks      = 4    // per search, which bounds its delay
-	prefetchAfterOneIn  = 8    // prefetching begins when searches have read one chunk in this many
+	prefetchAfterOneIn  = 32   // prefetching begins when searches have read one chunk in this many
 	prefetchAfterMisses = 256  // and at least this many
 	expectedChunkBytes  = 1000 // in the cache
 )
