@@ -79,6 +79,7 @@ func (m *Manager) finishRenewal(ix *index, l *loader, err error) {
 		return
 	}
 	ix.invalidateResults()
-	ix.changes++ // the snapshot is still that of the old index
+	ix.changes += max(1, len(ix.loaded)) // the snapshot is still that of the old index
+	m.scheduleCheckpoint()
 	m.startBackfill()
 }
