@@ -80,6 +80,10 @@ relevance: build ## Ask the questions of public sets in the folder SETS, print h
 bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, BENCH_LARGE)
 	@deploy/bench.sh
 
+.PHONY: plots
+plots: ## Draw the charts of docs/benchmarks.md from its tables
+	$(GO) run ./cmd/internal/plots docs/benchmarks.md
+
 .PHONY: fuzz
 fuzz: ## Fuzz everything that reads bytes from outside, FUZZTIME each (default 20s)
 	@deploy/fuzz.sh
