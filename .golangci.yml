@@ -353,7 +353,7 @@ linters:
       - path: _test\.go
         linters: [forbidigo, noctx, bodyclose, errcheck, errorlint, usestdlibvars]
       # Type names an event; the package says what it is for.
-      - path: ^internal/domain/(kb/(event|connector_events|generation_events|erasure)|tenant/events)\.go
+      - path: ^internal/domain/(kb/(event|connector|generation_events|erasure)|tenant/events)\.go
         text: 'exported method \w+\.Type should have comment'
       # Names that say more than Entry or Registered would.
       - path: ^internal/domain/(kb|tenant)/

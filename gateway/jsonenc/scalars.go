@@ -57,7 +57,8 @@ func (o *output) float(v reflect.Value) {
 
 func (o *output) quote(s string) {
 	const special, escapes = "\n\"\\\t\r\b\f", `n"\trbf`
-	data := append(o.data, '"')
+	o.data = append(o.data, '"')
+	data := o.data
 	o.failed = o.failed || !utf8.ValidString(s)
 	for n := plainLength(s); n < len(s); n = plainLength(s) {
 		data = append(data, s[:n]...)

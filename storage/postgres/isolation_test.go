@@ -305,7 +305,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 // B1: this is all there is that looks at more than one tenant.
 func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 	want := map[string][]string{
-		"Ping": {"forHealth"}, "Advise": {"forHealth"}, "checkEncoding": {"forHealth"}, "Secret": {"forSecrets"}, "Format": {"forSecrets"}, "StepFormat": {"forSecrets"},
+		"Advise": {"forHealth"}, "checkEncoding": {"forHealth"}, "Secret": {"forSecrets"}, "Format": {"forSecrets"}, "StepFormat": {"forSecrets"},
 		"Pause": {"forSecrets"}, "Paused": {"forSecrets"}, "Resume": {"forSecrets"},
 		"Claim": {"forSecrets"}, "readLeases": {"forSecrets"}, "isAbandoned": {"forSecrets"}, "AdviseReplication": {"forHealth"},
 		"SurvivingBeat": {"forSecrets"}, "Recovering": {"forSecrets"}, "Recovered": {"forSecrets"},
