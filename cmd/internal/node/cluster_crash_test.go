@@ -174,6 +174,7 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1.CreateKB(t, kb)
 	writeUntilAcknowledged(t, n1.Clients, kb, "before")
 	n2.Settle(t, n2.AddText(t, kb, "a.txt", "herons stand in the water").GetName())
+	nodetest.Finds(t, n2.Clients, kb, "zebras", "") // waits for the index, which may still be loading, and caches no text
 	n2.Store.Cut()
 	for _, m := range c.Nodes {
 		if got, err := read(t, m.Clients, kb, nodetest.Lease/2); err != nil || got != "before" {
