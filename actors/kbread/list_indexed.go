@@ -40,7 +40,7 @@ func (l *Lister) match(ctx context.Context, f *filter.Filter) *matches {
 	}
 	slices.Sort(seqs)
 	for _, seq := range slices.Compact(seqs) {
-		for d := range l.Docs.Between(seq, seq).All {
+		if d := l.Docs.At(seq); d != nil {
 			if d.Live != nil {
 				outdated = append(outdated, d.ID)
 			}
@@ -65,7 +65,7 @@ func (m *matches) inOrder(o documentOrder, after *column.SortKey, states []grana
 			runs = append(runs, m.indexed.Runs(m.Index.sortBy(o))...)
 		}
 		for key := range o.Merge(runs, after) {
-			for d := range m.Docs.Between(key.Created, key.Created).All {
+			if d := m.Docs.At(key.Created); d != nil {
 				if m.changed = m.changed || o.Compare(o.keyOf(d), key) != 0; m.changed || !yield(d) {
 					return
 				}

@@ -11,7 +11,7 @@ import (
 // maxLoggedChanges bounds a [ChangeLog].
 const maxLoggedChanges = 1 << 14
 
-// ChangeLog names the documents that an index has shown anew of late. A later page of a search leaves those out, and
+// ChangeLog lists the recently added or updated documents of an index. A later page of a search leaves those out, and
 // would otherwise look up every document. The zero value logs nothing until a search starts it.
 type ChangeLog struct {
 	mu      sync.Mutex
