@@ -2,6 +2,7 @@ package kb
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ import (
 // keys. A field that is not listed is part of the shape.
 func (d *Document) individual(c *recordCoder) {
 	c.text(&d.ID, "")
-	c.text(&d.Source.SHA256, "")
+	c.digest(&d.Source.SHA256)
 	c.text(&d.Origin, "")
 	c.text(&d.Name, d.ID)
 	c.metadata(d)
@@ -175,8 +176,24 @@ func (c *recordCoder) text(field *string, like string) {
 	}
 }
 
+// digest is text for a hash. It stores one in lower-case hexadecimal as its bytes, after their negated number.
+func (c *recordCoder) digest(field *string) {
+	if c.writing && *field != "" {
+		if raw, err := hex.DecodeString(*field); err == nil && !strings.ContainsAny(*field, "ABCDEF") {
+			c.varint(-int64(len(raw)))
+			c.out = append(c.out, raw...)
+			return
+		}
+	}
+	c.text(field, "")
+}
+
 func (c *recordCoder) readText(like string) (text string) {
 	n := c.varint(0) - 1
+	if size := -n - 1; size > 0 && size <= int64(len(c.in)) {
+		text, c.in = string(hex.AppendEncode(make([]byte, 0, 64), []byte(c.in[:size]))), c.in[size:]
+		return text
+	}
 	if n < 0 || n > int64(len(c.in)) {
 		return like
 	}

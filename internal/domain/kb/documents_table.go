@@ -269,6 +269,14 @@ func (p *page) lookupKeys(r row) [keyKinds]string {
 	return [keyKinds]string{c.readText(""), c.readText(""), c.readText("")}
 }
 
+// lookupKey is lookupKeys for one kind. The id costs no allocation.
+func (p *page) lookupKey(r row, kind int) string {
+	if r.size > 0 && kind == keyID {
+		return (&recordCoder{in: p.record(r)}).readText("")
+	}
+	return p.lookupKeys(r)[kind]
+}
+
 // moveKeys updates the index after old changed to now.
 func (t *table) moveKeys(old, now *Document, seq int64) {
 	if t.keys == nil {

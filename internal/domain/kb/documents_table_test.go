@@ -14,7 +14,8 @@ func TestAPackedDocumentKeepsEveryField_INV12(t *testing.T) {
 	fillFields(reflect.ValueOf(full).Elem(), new(0), 0)
 	full.Rule = ""
 	var reused scratch
-	for _, d := range []*Document{full, {}, {Live: &Live{}}, readyKB(t, 1).Documents.table.pages[0].open[0]} {
+	for _, d := range []*Document{full, {}, {Live: &Live{}}, {Source: Source{SHA256: "00ff"}}, {Source: Source{SHA256: "00FF"}}, {Source: Source{SHA256: "0ff"}},
+		readyKB(t, 1).Documents.table.pages[0].open[0]} {
 		for _, into := range []*scratch{nil, &reused} {
 			if got := into.decode(d.shape(nil), string(d.appendRecord(nil))); !reflect.DeepEqual(got, d) {
 				t.Errorf("read\n%+v\nwant\n%+v", got, d)

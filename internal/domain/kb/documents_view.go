@@ -182,7 +182,7 @@ func (v View) withKey(kind int, key string, yield func(*page, row) bool) {
 	if key == "" {
 		return
 	}
-	verify := func(p *page, r row) bool { return p.lookupKeys(r)[kind] != key || yield(p, r) }
+	verify := func(p *page, r row) bool { return p.lookupKey(r, kind) != key || yield(p, r) }
 	if v.keys == nil {
 		v.rows(verify)
 		return
@@ -230,7 +230,7 @@ type Cursor struct {
 func (v View) Cursor() *Cursor { return &Cursor{view: v} }
 
 func (c *Cursor) seek(id string) (found row, ok bool) {
-	if len(c.next) == 0 || c.page.lookupKeys(c.next[0])[keyID] != id {
+	if len(c.next) == 0 || c.page.lookupKey(c.next[0], keyID) != id {
 		c.next = nil
 		c.view.withKey(keyID, id, func(p *page, r row) bool {
 			c.page, c.next = p, View{first: r.seq, last: c.view.last}.rowsIn(p)
