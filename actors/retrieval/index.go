@@ -1,6 +1,7 @@
 package retrieval
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,26 @@ func (ds *Documents) Load(id string) *kb.Document {
 		return d
 	}
 	return nil
+}
+
+// loader returns [Documents.Load] for one goroutine. It remembers its first results until the documents change, because a
+// search checks each hit several times, and a large knowledge base decodes a document for each lookup.
+func (ds *Documents) loader() func(id string) *kb.Document {
+	var view *kb.View
+	found := make([]*kb.Document, 0, 16)
+	return func(id string) *kb.Document {
+		if now := ds.view.Load(); now != view {
+			view, found = now, found[:0]
+		}
+		if at := slices.IndexFunc(found, func(d *kb.Document) bool { return d.ID == id }); at >= 0 {
+			return found[at]
+		}
+		d := ds.Load(id)
+		if d != nil && len(found) < cap(found) {
+			found = append(found, d)
+		}
+		return d
+	}
 }
 
 // successor is the index of the generation that replaced another one.

@@ -224,7 +224,7 @@ var errSuperseded = errors.New("retrieval: another generation was promoted")
 // useIndex points the query at an index, and at the embedding model of that index.
 func (q *Query) useIndex(ix *Index, idx *search.Index) {
 	q.index, q.vectorStore, q.model, q.config.Model = ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
-	q.wholeView, q.docs, q.isDropped = idx.View, ix.Docs.Load, ix.Dropped.Load
+	q.wholeView, q.docs, q.isDropped = idx.View, ix.Docs.loader(), ix.Dropped.Load
 }
 
 // mode returns the requested search mode, or keyword search after a fallback.
