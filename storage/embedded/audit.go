@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -36,9 +37,18 @@ func putAccesses(t *txn, list []journal.Access, now time.Time) error {
 		last = nil
 		return moveStream(t, a.Tenant, a.Stream, a.Seq, a.Hash)
 	}
-	fresh := make([]journal.Access, 0, len(list))
+	fresh, compacted := make([]journal.Access, 0, len(list)), int64(0)
 	for i := range list {
 		a := &list[i]
+		if i == 0 || a.Tenant != list[i-1].Tenant || a.Stream != list[i-1].Stream {
+			compacted = math.MinInt64
+			if _, err := t.row(`SELECT compacted FROM audit_streams WHERE tenant = ?1 AND stream = ?2`, []any{a.Tenant, a.Stream}, &compacted); err != nil {
+				return err
+			}
+		}
+		if a.Seq <= compacted { // it is in a block
+			continue
+		}
 		if last != nil && (last.Tenant != a.Tenant || last.Stream != a.Stream || last.Seq > a.Seq) {
 			if err := move(); err != nil {
 				return err
@@ -59,13 +69,12 @@ func putAccesses(t *txn, list []journal.Access, now time.Time) error {
 	return countAccesses(t, fresh, now)
 }
 
-// putAccess returns 1 if the record is new, and 0 if the store has it as a row or in a block.
+// putAccess returns 1 if the record is new, and 0 if the store has its row.
 func putAccess(t *txn, a *journal.Access) (int64, error) {
 	return t.changed(`
 		INSERT INTO accesses (tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 			request_id, code, reason, duration, count, hash)
-		SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17
-		WHERE NOT EXISTS (SELECT 1 FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND compacted >= ?3)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (tenant, stream, seq) DO NOTHING`,
 		a.Tenant, a.Stream, a.Seq, micros(a.Time), a.Phase, a.Principal, a.Credential, a.KeyID, a.Method, a.Resource, a.Remote,
 		a.RequestID, a.Code, a.Reason, a.Duration.Microseconds(), a.Count, blob(a.Hash))
