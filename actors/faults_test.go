@@ -18,6 +18,7 @@ type op struct {
 	name  string
 	grain journal.Identity
 	batch journal.Batch // of Append
+	fence journal.Fence // of Append
 	text  string        // of Parse
 	texts int           // of Passages
 }
@@ -315,7 +316,7 @@ func (s *store) Owner(ctx context.Context, id journal.Identity) (o journal.Owner
 }
 
 func (s *store) Append(ctx context.Context, fence journal.Fence, b journal.Batch) error {
-	return s.f.run(op{ctx: ctx, name: "Append", grain: fence.Identity, batch: b}, func() error {
+	return s.f.run(op{ctx: ctx, name: "Append", grain: fence.Identity, batch: b, fence: fence}, func() error {
 		defer s.wakeups.changed()
 		return s.Store.Append(ctx, fence, b)
 	})

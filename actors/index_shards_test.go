@@ -10,26 +10,36 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
-
+	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/internal/testsize"
 )
 
-// shards returns the stored shards of the index, decompressed, by name.
+// shards returns the stored heads and pages of the index, by name. A head is given as its terms.
 func (w *world) shards() map[string]string {
 	names, err := w.disk.IndexShards(w.t.Context(), identity("notes"))
-	decoder, _ := zstd.NewReader(nil)
-	defer decoder.Close()
 	out := make(map[string]string)
 	for _, name := range names {
-		packed, readErr := w.disk.LoadIndex(w.t.Context(), identity("notes").Shard(name))
-		plain, decodeErr := decoder.DecodeAll(packed, nil)
-		out[name], err = string(plain), errors.Join(err, readErr, decodeErr)
+		data, readErr := w.disk.LoadIndex(w.t.Context(), identity("notes").Shard(name))
+		if err = errors.Join(err, readErr); !isPage(name) {
+			head, decodeErr := shard.DecodeHead(data)
+			if decodeErr != nil {
+				w.t.Fatal(name, decodeErr)
+			}
+			data = head.Terms
+		}
+		out[name] = string(data)
 	}
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return out
+}
+
+func isPage(name string) bool { return strings.Contains(name, ".") }
+
+func (w *world) shardHeads() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.shards())), isPage)
 }
 
 func (w *world) shardsWith(word string) (n int) {
@@ -41,15 +51,15 @@ func (w *world) shardsWith(word string) (n int) {
 	return n
 }
 
-func TestErasureRewritesOnlyTheShardOfItsDocument_N5_I3(t *testing.T) {
+func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 	t.Parallel()
-	bubble(t, setup{children: 4, slots: 8, largeIndex: 96}, func(t *testing.T, w *world) {
+	bubble(t, setup{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, w *world) {
 		c := w.created("notes")
 		c.queueNotes(w, 0, 120)()
 		time.Sleep(20 * time.Second)
 		before := w.shards()
-		if len(before) != 20 || w.shardsWith("day50x") != 1 {
-			t.Fatalf("%d shards", len(before))
+		if len(w.shardHeads()) != 3 || w.shardsWith("day50x") != 1 || w.shardsWith("note50") != 1 {
+			t.Fatalf("shards: %v", w.shardHeads())
 		}
 		w.faults.on("Append", func(o op, do func() error) error {
 			if carrying("document.deleted")(o) && w.shardsWith("day50x") > 0 {
@@ -61,8 +71,8 @@ func TestErasureRewritesOnlyTheShardOfItsDocument_N5_I3(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		changed := w.shards()
 		maps.DeleteFunc(changed, func(name, content string) bool { return before[name] == content })
-		if len(changed) != 1 || w.shardsWith("day50x") != 0 || w.shardsWith("day51x") != 1 {
-			t.Errorf("%d shards changed", len(changed))
+		if len(changed) != 2 || w.shardsWith("day50x")+w.shardsWith("note50") != 0 || w.shardsWith("day51x") != 1 {
+			t.Errorf("%d values changed", len(changed))
 		}
 		w.crash()
 		reads := w.faults.count("VectorsByHash")
@@ -78,11 +88,71 @@ func TestErasureRewritesOnlyTheShardOfItsDocument_N5_I3(t *testing.T) {
 	})
 }
 
+// Re-encryption removes single values, and a crash leaves pages without their head.
+func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string]func(name, content string) bool{
+		"its page": func(_, content string) bool { return strings.Contains(content, "note20") },
+		"its head": func(_, content string) bool { return strings.Contains(content, "day20x") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, setup{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, w *world) {
+				c := w.created("notes")
+				c.queueNotes(w, 0, 48)()
+				time.Sleep(20 * time.Second)
+				var fence journal.Fence
+				w.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
+				c.version("note0", "the note of day0y")
+				for name, content := range w.shards() {
+					if lost(name, content) {
+						c.do(w.disk.ChangeIndexShards(t.Context(), fence, journal.ShardChange{Remove: []string{name}}))
+					}
+				}
+				c.do(c.remove("note20"))
+				if time.Sleep(time.Second); w.count("notes", "document.deleted") != 1 || w.shardsWith("day20x")+w.shardsWith("note20") > 0 {
+					t.Error("the document is not erased")
+				}
+				if w.restart(); w.shardsWith("day21x") != 1 {
+					t.Error("the shard was not rebuilt")
+				}
+				c.wantNotes(1, 48, 20)
+			})
+		})
+	}
+}
+
+func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8, largeIndex: 32}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 64)()
+		time.Sleep(20 * time.Second)
+		before, erase := w.shardHeads(), w.faults.stall("SaveIndex")
+		var gone []int
+		for i := range 64 {
+			if i%4 != 0 {
+				c.do(c.remove(fmt.Sprint("note", i)))
+				gone = append(gone, i)
+			}
+		}
+		erase()
+		time.Sleep(time.Minute)
+		if after := w.shardHeads(); len(before) != 2 || len(after) != 1 || slices.Contains(before, after[0]) || w.shardsWith("day41x") > 0 {
+			t.Errorf("shards %v became %v", before, after)
+		}
+		w.crash()
+		reads := w.faults.count("VectorsByHash")
+		if c.wantNotes(0, 64, gone...); w.faults.count("VectorsByHash") > reads {
+			t.Error("the load read vectors")
+		}
+	})
+}
+
 // Whatever the shards lack or have outdated, a load gives the current documents, and no shard has erased text.
 func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(testsize.Of(20, 2)) {
-		bubble(t, setup{children: 4, slots: 8, largeIndex: 64, waker: true}, func(t *testing.T, w *world) {
+		bubble(t, setup{children: 4, slots: 8, largeIndex: 16, waker: true}, func(t *testing.T, w *world) {
 			c, r := w.created("notes"), rand.New(rand.NewPCG(seed, 0))
 			c.queueNotes(w, 0, 70)()
 			c.wantNotes(0, 70)

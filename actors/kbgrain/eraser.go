@@ -179,8 +179,8 @@ func (e *eraser) removeBatch(batch []deletion) {
 	scope, fence, external, activatedAt := e.scope(), e.Fence(), e.kb.Generations.UsesVectorStore(), e.activatedAt
 	var garbage kb.Garbage
 	var ids []string
-	var unsaved []*kb.Document
-	docs := e.stillDeleting(batch)
+	var shardsRemoved bool
+	docs, waiting := e.stillDeleting(batch), len(e.queue)
 	for _, d := range docs {
 		ids = append(ids, d.ID)
 		del := d.Deletion()
@@ -196,7 +196,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 			err = e.erasePoints(ctx, scope, activatedAt, ids)
 		}
 		if err == nil && len(docs) > 0 { // also without chunks: a cancelled version was searchable by keyword
-			unsaved, err = e.index.EraseStored(ctx, fence, docs)
+			shardsRemoved, err = e.index.EraseStored(ctx, fence, docs, waiting)
 		}
 		if err != nil {
 			return err
@@ -207,7 +207,7 @@ func (e *eraser) removeBatch(batch []deletion) {
 			e.tasks.retryCleanup("documents not erased yet; will retry", err, retry)
 			return
 		}
-		e.index.MarkErased(unsaved)
+		e.index.MarkErased(shardsRemoved)
 		e.finishBatch(batch)
 	})
 }

@@ -30,6 +30,8 @@ type loader struct {
 	loaded contents
 	shards shardState
 
+	present []int64 // CreatedSeq of the documents that came from shards, ascending; nil: it read none
+
 	// Results.
 	corrupt map[string]segmentKey // documents whose rows do not match the journal
 	batch   search.Batch          // what was applied; includes segments only if a renewal may need them
@@ -48,8 +50,10 @@ func (l *loader) run(ctx context.Context) error {
 			return err
 		}
 	}
-	missing, unwanted := l.wanted.compare(l.engine, l.loaded, l.model)
-	l.engine.DeferMerges(false)
+	missing, unwanted := l.wanted.of(l.wanted.view.Except(l.present)), []string(nil)
+	if l.present == nil {
+		missing, unwanted = l.wanted.compare(l.engine, l.loaded, l.model)
+	}
 	l.batch = search.Batch{Revision: l.revision, Remove: unwanted}
 	if err := l.addMissing(ctx, missing); err != nil {
 		return err

@@ -57,6 +57,7 @@ type Host interface {
 type Manager struct {
 	cfg          *Config
 	backfillTurn chan struct{}
+	shardsTurn   chan struct{} // see [Manager.lockShards]
 	core         *grain.Core
 	host         Host
 	ctx          context.Context // ends with the grain's working state
@@ -72,7 +73,7 @@ type Manager struct {
 
 // New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].
 func (f *Factory) New(ctx context.Context, core *grain.Core, host Host) *Manager {
-	return &Manager{cfg: &f.cfg, backfillTurn: f.backfillTurn, core: core, host: host, ctx: ctx}
+	return &Manager{cfg: &f.cfg, backfillTurn: f.backfillTurn, shardsTurn: make(chan struct{}, 1), core: core, host: host, ctx: ctx}
 }
 
 // Message carries a result of background work to the mailbox. The grain must deliver it even if the

@@ -8,7 +8,6 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/domain/kb"
 )
 
 const (
@@ -63,19 +62,14 @@ func (m *Manager) InterruptSave() bool {
 	return m.Saving()
 }
 
-// MarkErased records that an erasure deleted the stored snapshot, or the shards of some documents. The next snapshot
-// is purged before it is saved.
-func (m *Manager) MarkErased(docs []*kb.Document) {
+// MarkErased records that an erasure deleted the stored snapshot, and perhaps shards. The next snapshot is purged
+// before it is saved.
+func (m *Manager) MarkErased(shardsRemoved bool) {
 	m.snapshots.needsPurge = true
-	ix := m.serving
-	if ix == nil {
-		return
-	}
-	if ix.changes++; ix.shards.inUse {
-		for _, d := range docs {
-			ix.shards.markDirty(d.CreatedSeq)
-			ix.changes += m.cfg.shardChunks()
-		}
+	if ix := m.serving; ix != nil && shardsRemoved {
+		ix.changes += m.cfg.largeIndex()
+	} else if ix != nil {
+		ix.changes++
 	}
 }
 
@@ -192,7 +186,7 @@ func (m *Manager) scheduleCheckpoint() {
 	}
 	large, sharded := m.cfg.largeIndex(), m.usesShards(ix)
 	if sharded {
-		large = m.cfg.shardChunks()
+		large = max(1, large/staleShare)
 	}
 	if ix.unsavedChunks() < large && (!state.needsPurge || ix.engine.View().Chunks() < large) {
 		return

@@ -1,57 +1,147 @@
 package kbindex
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-
-	"github.com/klauspost/compress/zstd"
+	"slices"
+	"strconv"
+	"strings"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search"
 )
 
-// The index of a knowledge base with many documents is stored in shards instead of one snapshot. A shard is a segment
-// of documents that were created one after another, so a save writes only what changed, and an erasure deletes only
-// the shard of its document. Shards are built from the chunk rows, and a load merges them in the background.
+// The index of a knowledge base with many documents is stored in shards instead of one snapshot. A shard has documents
+// that were created one after another, so a save writes only what changed. Package shard describes the format.
 //
-// A stored shard is a snapshotHeader and a segment, compressed with zstd.
+// The store has a value for the head of a shard, and one for each page. The head is written last. Values that do not
+// make a complete shard are leftovers of an interrupted write or removal, or of re-encryption.
 const (
-	// minShards is how many shards the smallest sharded index has, see [Config.LargeIndex].
-	minShards = 16
+	pagesPerShard = 32
 	// staleShare is the inverse of the share of changed documents from which a shard is rewritten. Until then, a load
 	// reads them from their rows.
 	staleShare = 16
-	// maxShardedChunks is the size above which a document is in no shard, because a shard is held in memory whole.
+	// maxShardedChunks is the size above which a document is in no shard, because a shard is built in memory.
 	maxShardedChunks = 1 << 15
 )
 
-// shard identifies a stored shard.
-type shard struct {
+// storedShard identifies a stored shard.
+type storedShard struct {
 	first, last       int64 // CreatedSeq of its documents
 	documents, chunks int
+	build             uint64 // random; tells the pages of two builds apart
+	pageCount         int
+	pages             []int64 // CreatedSeq of the first document of each, ascending
 }
 
-const shardName = "%016x-%016x-%d-%d"
+const headName = "%016x-%016x-%d-%d-%016x-%d"
 
-func (s shard) name() string { return fmt.Sprintf(shardName, s.first, s.last, s.documents, s.chunks) }
+func (s storedShard) name() string {
+	return fmt.Sprintf(headName, s.first, s.last, s.documents, s.chunks, s.build, s.pageCount)
+}
 
-// listShards returns the stored shards in the order of their documents.
-func (c *Config) listShards(ctx context.Context, id journal.Identity) ([]shard, error) {
-	names, err := c.Store.IndexShards(ctx, id)
-	out := make([]shard, len(names))
-	for i, name := range names {
-		if _, err := fmt.Sscanf(name, shardName, &out[i].first, &out[i].last, &out[i].documents, &out[i].chunks); err != nil {
-			return nil, fmt.Errorf("%w: name of an index shard: %w", journal.ErrCorrupt, err)
+func (s storedShard) pageName(first int64) string { return fmt.Sprintf("%s.%016x", s.name(), first) }
+
+func (s storedShard) pageNames() (names []string) {
+	for _, first := range s.pages {
+		names = append(names, s.pageName(first))
+	}
+	return names
+}
+
+func (s storedShard) names() []string { return append([]string{s.name()}, s.pageNames()...) }
+
+func (s storedShard) has(created int64) bool { return s.first <= created && created <= s.last }
+
+// shardStore reads and changes the stored shards of one index.
+type shardStore struct {
+	store journal.Store
+	fence journal.Fence
+}
+
+// list returns the shards in the order of their documents, and the names of the values that belong to none.
+func (st shardStore) list(ctx context.Context) (shards []storedShard, leftovers []string, err error) {
+	names, err := st.store.IndexShards(ctx, st.fence.Identity)
+	slices.Sort(names)
+	current := "" // name of the last head
+	for _, name := range names {
+		head, page, isPage := strings.Cut(name, ".")
+		if first, err := strconv.ParseInt(page, 16, 64); isPage && head == current && err == nil {
+			shards[len(shards)-1].pages = append(shards[len(shards)-1].pages, first)
+		} else if s, ok := parseHeadName(name); ok && !isPage {
+			shards, current = append(shards, s), name
+		} else {
+			leftovers = append(leftovers, name)
 		}
 	}
-	return out, err
+	shards = slices.DeleteFunc(shards, func(s storedShard) bool {
+		if len(s.pages) != s.pageCount {
+			leftovers = append(leftovers, s.names()...)
+		}
+		return len(s.pages) != s.pageCount
+	})
+	return shards, leftovers, err
 }
 
-func (c *Config) largeIndex() int  { return cmp.Or(c.LargeIndex, checkpointChunks) }
-func (c *Config) shardChunks() int { return max(1, c.largeIndex()/minShards) }
+func parseHeadName(name string) (s storedShard, ok bool) {
+	_, err := fmt.Sscanf(name, headName, &s.first, &s.last, &s.documents, &s.chunks, &s.build, &s.pageCount)
+	return s, err == nil
+}
+
+// listForChange is list for a writer. It first removes the leftovers.
+func (st shardStore) listForChange(ctx context.Context) ([]storedShard, error) {
+	shards, leftovers, err := st.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return shards, st.remove(ctx, leftovers)
+}
+
+// read returns a value, which is valid until buffer is used again.
+func (st shardStore) read(ctx context.Context, name string, buffer *bytes.Buffer) ([]byte, error) {
+	r, err := st.store.OpenIndex(ctx, st.fence.Identity.Shard(name))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = r.Close() }() // read-only
+	buffer.Reset()
+	_, err = buffer.ReadFrom(r)
+	return buffer.Bytes(), err
+}
+
+func (st shardStore) change(ctx context.Context, c journal.ShardChange) error {
+	return st.store.ChangeIndexShards(ctx, st.fence, c)
+}
+
+// remove deletes values in order, a few in each commit so that other writes need not wait. It works on a full disk.
+func (st shardStore) remove(ctx context.Context, names []string) error {
+	for some := range slices.Chunk(names, 4) {
+		if err := st.change(ctx, journal.ShardChange{Remove: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lockShards waits until no other save or erasure changes the stored shards. It runs off the mailbox.
+func (m *Manager) lockShards(ctx context.Context) (unlock func(), err error) {
+	select {
+	case m.shardsTurn <- struct{}{}:
+		return func() { <-m.shardsTurn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// largeIndex is the number of documents from which an index is sharded, and the usual number of chunks in a shard.
+func (c *Config) largeIndex() int { return cmp.Or(c.LargeIndex, checkpointChunks) }
+
+// shardOwner returns the [shard.Head.Owner] of the loader's index: the incarnation and its vectors.
+func (l *loader) shardOwner() string {
+	return l.scope.UID + " " + vectorsLabel(l.model.Name(), l.externalVectors)
+}
 
 // shardState relates an index to its stored shards.
 type shardState struct {
@@ -68,68 +158,4 @@ func (s *shardState) markDirty(created ...int64) {
 // usesShards reports whether the next save of a ready index writes shards. Earlier releases would not erase them.
 func (m *Manager) usesShards(ix *index) bool {
 	return ix.shards.inUse || len(ix.loaded) >= m.cfg.largeIndex() && m.cfg.Format() >= kb.FormatFourth
-}
-
-// readShards adds the usable shards to the loader's empty index.
-func (l *loader) readShards(ctx context.Context) error {
-	shards, err := l.cfg.listShards(ctx, l.id)
-	if err != nil || len(shards) == 0 {
-		return err
-	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
-	if err != nil {
-		return err
-	}
-	defer decoder.Close()
-	l.shards.inUse, l.loaded = true, make(contents, l.wanted.view.Len())
-	l.engine.DeferMerges(true)
-	var b search.Batch
-	for i, stored := range shards {
-		switch s, err := l.readShard(ctx, decoder, stored); {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err == nil:
-			b.Append = append(b.Append, s)
-		case !errors.Is(err, journal.ErrNotFound):
-			l.cfg.Logger.Warn("index shard is unusable; rebuilding it from chunks", "grain", l.id.String(), "error", err)
-		}
-		if len(b.Append) == search.MaxMergeSegments || i == len(shards)-1 { // so that one merge takes them all
-			l.engine.Touch()
-			// Merges run only if memory is short. They halve the size of shards, so the load must not outrun them.
-			if err := cmp.Or(l.engine.AwaitMerges(ctx), l.engine.Apply(b)); err != nil {
-				return err
-			}
-			b.Append = nil
-		}
-	}
-	return nil
-}
-
-func (l *loader) readShard(ctx context.Context, r *zstd.Decoder, stored shard) (*search.Segment, error) {
-	h, s, err := l.cfg.openShard(ctx, r, l.id, stored)
-	if err != nil || !l.matches(h) {
-		return nil, cmp.Or(err, journal.ErrNotFound)
-	}
-	for id := range s.Attempts {
-		if _, twice := l.loaded[hashID(id)]; twice {
-			return nil, fmt.Errorf("%w: document %s is in two shards", journal.ErrCorrupt, id)
-		}
-	}
-	l.recordLoaded(s.Attempts, h)
-	return s, nil
-}
-
-func (c *Config) openShard(ctx context.Context, r *zstd.Decoder, id journal.Identity, stored shard) (h snapshotHeader, s *search.Segment, err error) {
-	packed, err := c.Store.OpenIndex(ctx, id.Shard(stored.name()))
-	if err != nil {
-		return h, nil, err
-	}
-	defer func() { _ = packed.Close() }() // read-only
-	if err := r.Reset(packed); err != nil {
-		return h, nil, err
-	}
-	if h, err = readSnapshotHeader(r); err == nil {
-		s, err = search.ReadSegment(r)
-	}
-	return h, s, err
 }

@@ -1,66 +1,74 @@
 package kbindex
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"slices"
-
-	"github.com/klauspost/compress/zstd"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// maxRewrittenErasures is the number of documents up to which an erasure rewrites their shards. More of them are
-// probably part of a mass deletion, so it deletes the shards, and a later save builds them from what is left.
-const maxRewrittenErasures = 4
+// erasuresPerBuild is how many erasures from a shard cost as much as building it. With that many waiting for each
+// shard, an erasure removes the shards of its documents, and a later save builds them from what is left.
+const erasuresPerBuild = 16
 
-// EraseStored removes whatever the stored index has of some documents. It runs off the mailbox, after the save that was in
-// progress when they were deleted. It returns those whose shard or snapshot is gone, for [Manager.MarkErased].
-func (m *Manager) EraseStored(ctx context.Context, fence journal.Fence, docs []*kb.Document) (unsaved []*kb.Document, err error) {
+// EraseStored removes whatever the stored index has of some documents. waiting is the number of further ones. It runs
+// off the mailbox, after the save that was in progress when they were deleted. It reports whether it removed a shard,
+// for [Manager.MarkErased].
+func (m *Manager) EraseStored(ctx context.Context, fence journal.Fence, docs []*kb.Document, waiting int) (removed bool, err error) {
 	if err := m.cfg.Store.SaveIndex(ctx, fence, nil); err != nil {
-		return nil, err
+		return false, err
 	}
-	shards, err := m.cfg.listShards(ctx, fence.Identity)
-	var change journal.ShardChange
-	unsaved = slices.Clone(docs)
+	unlock, err := m.lockShards(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	st := shardStore{m.cfg.Store, fence}
+	shards, err := st.listForChange(ctx)
+	if err != nil {
+		return false, err
+	}
+	mass := len(docs)+waiting >= erasuresPerBuild*len(shards)
 	for _, s := range shards {
-		switch within := func(d *kb.Document) bool { return s.first <= d.CreatedSeq && d.CreatedSeq <= s.last }; {
-		case !slices.ContainsFunc(docs, within):
-		case len(docs) <= maxRewrittenErasures && m.cfg.rewriteShard(ctx, fence, s, docs) == nil:
-			unsaved = slices.DeleteFunc(unsaved, within)
-		default: // also works on a full disk
-			change.Remove = append(change.Remove, s.name())
+		if !slices.ContainsFunc(docs, func(d *kb.Document) bool { return s.has(d.CreatedSeq) }) || !mass && st.erase(ctx, s, docs) == nil {
+			continue
 		}
+		if err := st.remove(ctx, s.names()); err != nil {
+			return false, err
+		}
+		removed = true
 	}
-	if err != nil || len(change.Remove) == 0 {
-		return unsaved, err
-	}
-	return unsaved, m.cfg.Store.ChangeIndexShards(ctx, fence, change)
+	return removed, nil
 }
 
-// rewriteShard stores a shard again without some documents. It fails if no other is left.
-func (c *Config) rewriteShard(ctx context.Context, fence journal.Fence, stored shard, docs []*kb.Document) error {
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+// erase rewrites the pages that have some documents, and the head, in one commit.
+func (st shardStore) erase(ctx context.Context, s storedShard, docs []*kb.Document) error {
+	var buffer bytes.Buffer
+	head, err := st.readHead(ctx, s, &buffer)
 	if err != nil {
 		return err
 	}
-	defer decoder.Close()
-	h, s, err := c.openShard(ctx, decoder, fence.Identity, stored)
-	if err != nil {
+	ids := make(map[string][]string) // by page
+	for _, d := range docs {
+		if after, _ := slices.BinarySearch(s.pages, d.CreatedSeq+1); s.has(d.CreatedSeq) && after > 0 {
+			name := s.pageName(s.pages[after-1])
+			ids[name] = append(ids[name], d.ID)
+		}
+	}
+	put := make(map[string][]byte)
+	for name := range ids {
+		page, err := st.read(ctx, name, &buffer)
+		if err == nil {
+			put[name], err = head.Erase(page, ids[name])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if put[s.name()], err = head.Encode(); err != nil {
 		return err
 	}
-	erased := func(id string) bool {
-		return slices.ContainsFunc(docs, func(d *kb.Document) bool { return d.ID == id })
-	}
-	h.KeywordOnly, h.Interim = slices.DeleteFunc(h.KeywordOnly, erased), slices.DeleteFunc(h.Interim, erased)
-	encoder, err := newEncoder()
-	if s = s.Without(erased); err != nil || s == nil {
-		return cmp.Or(err, journal.ErrNotFound)
-	}
-	change := journal.ShardChange{Name: stored.name()}
-	if change.Data, err = encodeShard(encoder, h, s); err != nil {
-		return err
-	}
-	return c.Store.ChangeIndexShards(ctx, fence, change)
+	return st.change(ctx, journal.ShardChange{Put: put})
 }

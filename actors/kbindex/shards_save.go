@@ -1,30 +1,30 @@
 package kbindex
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
-
-	"github.com/klauspost/compress/zstd"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/shard"
 )
 
 // shardWriter is one save of a sharded index. It runs off the mailbox.
 type shardWriter struct {
 	*loader
-	docs    kb.View
-	stop    *atomic.Bool
-	stored  []shard // in order
-	encoder *zstd.Encoder
+	store  shardStore
+	lock   func(context.Context) (unlock func(), err error)
+	docs   kb.View
+	stop   *atomic.Bool
+	stored []storedShard // in order
 }
 
 var errInterrupted = errors.New("the save was interrupted")
@@ -32,8 +32,8 @@ var errInterrupted = errors.New("the save was interrupted")
 // writeShards saves the changes of an index. The first save of an index that had one snapshot writes all shards.
 func (m *Manager) writeShards(s *saveJob) {
 	ix := s.ix
-	w := &shardWriter{loader: m.newLoader(ix.model, selection{}), docs: m.Documents(), stop: &s.interrupted}
-	w.externalVectors = ix.Vectors != ""
+	w := &shardWriter{loader: m.newLoader(ix.model, selection{}), lock: m.lockShards, docs: m.Documents(), stop: &s.interrupted}
+	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
 	if view := ix.engine.View(); view.UsesRescoringModel() {
 		w.rescored = view
 	}
@@ -56,22 +56,25 @@ func (m *Manager) writeShards(s *saveJob) {
 
 // save rewrites the shards that need it, and returns the documents that stay dirty.
 func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64, err error) {
-	dirty := slices.Compact(slices.Sorted(slices.Values(state.dirty)))
+	dirty := state.dirty
 	if !state.inUse {
 		for d := range w.docs.Scan {
 			dirty = append(dirty, d.CreatedSeq)
 		}
 	}
-	if w.stored, err = w.cfg.listShards(ctx, w.id); err != nil {
+	unlock, err := w.lock(ctx)
+	if err != nil {
 		return dirty, err
 	}
-	if w.encoder, err = newEncoder(); err != nil {
+	defer unlock()
+	if w.stored, err = w.store.listForChange(ctx); err != nil {
 		return dirty, err
 	}
+	dirty = slices.Compact(slices.Sorted(slices.Values(append(dirty, w.gaps()...))))
 	for len(dirty) > 0 {
-		part := w.rangeAround(dirty[0])
+		part, lacking := w.rangeAround(dirty[0])
 		n, _ := slices.BinarySearch(dirty, part.last+1)
-		if n*staleShare < part.documents {
+		if max(n, lacking)*staleShare < part.documents {
 			left = append(left, dirty[:n]...)
 		} else if next, err := w.writeRange(ctx, part); err != nil {
 			written, _ := slices.BinarySearch(dirty, next)
@@ -82,40 +85,70 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 	return left, w.cfg.Store.SaveIndex(ctx, w.fence, nil) // a load would prefer a snapshot from before the shards
 }
 
-// rangeAround returns the shard that a document belongs to. If there is none, it returns the gap between two shards,
-// together with the preceding one if that is small.
-func (w *shardWriter) rangeAround(created int64) shard {
-	at, _ := slices.BinarySearchFunc(w.stored, created, func(s shard, seq int64) int { return cmp.Compare(s.last, seq) })
-	gap := shard{last: math.MaxInt64 - 1}
-	if at < len(w.stored) {
-		if w.stored[at].first <= created {
-			return w.stored[at]
+// gaps returns the first document of each range that has no shard, for instance after a mass erasure or re-encryption.
+func (w *shardWriter) gaps() (created []int64) {
+	from := int64(0)
+	for _, next := range append(slices.Clip(w.stored), storedShard{first: math.MaxInt64}) {
+		for d := range w.docs.Between(from, next.first-1).Scan {
+			if shardedChunks(d) > 0 {
+				created = append(created, d.CreatedSeq)
+				break
+			}
 		}
-		gap.last = w.stored[at].first - 1
+		from = next.last + 1
 	}
-	if at > 0 {
-		if gap.first = w.stored[at-1].last + 1; w.stored[at-1].chunks < w.cfg.shardChunks()/2 {
-			gap.first = w.stored[at-1].first
-		}
-	}
-	return gap
+	return created
 }
 
-// writeRange stores the documents of a range in as many shards as they need. After an error, next is where to go on.
-func (w *shardWriter) writeRange(ctx context.Context, part shard) (next int64, err error) {
-	var docs []*kb.Document
-	s := shard{first: part.first}
-	for d := range w.docs.Between(part.first, part.last).All {
-		if !retrieval.IsSearchable(d) || d.Live.Chunks > maxShardedChunks {
+// rangeAround returns the shard that a document belongs to. If there is none, it returns the gap between two shards,
+// together with the preceding one if that is small, and the number of documents in the gap.
+func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int) {
+	at, _ := slices.BinarySearchFunc(w.stored, created, func(s storedShard, seq int64) int { return cmp.Compare(s.last, seq) })
+	part.last = math.MaxInt64 - 1
+	if at < len(w.stored) {
+		if w.stored[at].has(created) {
+			return w.stored[at], 0
+		}
+		part.last = w.stored[at].first - 1
+	}
+	if at > 0 {
+		part.first = w.stored[at-1].last + 1
+	}
+	lacking = w.docs.Between(part.first, part.last).Len()
+	if at > 0 && w.stored[at-1].chunks < w.cfg.largeIndex()/2 {
+		part.first, part.documents = w.stored[at-1].first, w.stored[at-1].documents
+	}
+	return part, lacking
+}
+
+// shardedChunks returns how many chunks a document counts for in a shard: 0 if it belongs in none.
+func shardedChunks(d *kb.Document) int {
+	if !retrieval.IsSearchable(d) || d.Live.Chunks > maxShardedChunks {
+		return 0
+	}
+	return max(1, d.Live.Chunks)
+}
+
+// writeRange stores the documents of a range in shards of equal size. After an error, next is where to go on.
+func (w *shardWriter) writeRange(ctx context.Context, part storedShard) (next int64, err error) {
+	view, total, usual := w.docs.Between(part.first, part.last), 0, w.cfg.largeIndex()
+	for d := range view.Scan {
+		total += shardedChunks(d)
+	}
+	shards := max(1, (total+usual*3/4)/usual)
+	s, docs := storedShard{first: part.first}, []*kb.Document(nil)
+	for d := range view.All {
+		chunks := shardedChunks(d)
+		if chunks == 0 {
 			continue
 		}
-		if s.chunks >= w.cfg.shardChunks() {
+		if s.chunks*shards >= total {
 			if err := w.write(ctx, s, docs); err != nil {
 				return s.first, err
 			}
-			s, docs = shard{first: s.last + 1}, nil
+			s, docs = storedShard{first: s.last + 1}, nil
 		}
-		s.last, s.documents, s.chunks, docs = d.CreatedSeq, s.documents+1, s.chunks+max(1, d.Live.Chunks), append(docs, d)
+		s.last, s.documents, s.chunks, docs = d.CreatedSeq, s.documents+1, s.chunks+chunks, append(docs, d)
 	}
 	if len(docs) == 0 {
 		return s.first, nil
@@ -124,41 +157,72 @@ func (w *shardWriter) writeRange(ctx context.Context, part shard) (next int64, e
 }
 
 // write stores one shard in place of those that it overlaps.
-func (w *shardWriter) write(ctx context.Context, s shard, docs []*kb.Document) error {
+func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Document) error {
 	if w.stop.Load() {
 		return errInterrupted
 	}
+	s.build = rand.Uint64()
+	head, pages, err := w.build(ctx, &s, docs)
+	for i := 0; i < len(pages) && err == nil; i++ {
+		var page shard.PageWriter
+		for j := range pages[i] {
+			page.Add(&pages[i][j])
+		}
+		err = w.store.change(ctx, journal.ShardChange{Put: map[string][]byte{s.pageName(s.pages[i]): page.Bytes()}})
+	}
+	if err != nil {
+		return err
+	}
+	data, err := head.Encode()
+	if err != nil {
+		return err
+	}
+	return w.replace(ctx, s, data)
+}
+
+// build analyses the chunk rows of a shard's documents, and sets its pages.
+func (w *shardWriter) build(ctx context.Context, s *storedShard, docs []*kb.Document) (*shard.Head, [][]shard.Document, error) {
+	var b search.ShardBuilder
+	models := make(map[string]string, len(docs))
 	w.loaded, w.corrupt = make(contents, len(docs)), make(map[string]segmentKey) // a load reads the corrupt ones again
-	read, err := w.readDocuments(ctx, docs)
-	if err != nil {
-		return err
+	for len(docs) > 0 {
+		n := 0
+		for chunks := 0; n < len(docs) && chunks*pagesPerShard < w.cfg.largeIndex(); n++ {
+			models[docs[n].ID], chunks = keyOf(docs[n], w.model).model, chunks+shardedChunks(docs[n])
+		}
+		read, err := w.readDocuments(ctx, docs[:n])
+		if err == nil {
+			err = b.AddPage(read)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		s.pages, docs = append(s.pages, docs[0].CreatedSeq), docs[n:]
 	}
-	segment, err := search.BuildShard(read)
-	if err != nil {
-		return err
+	head, pages := b.Finish()
+	head.Owner, s.pageCount = w.shardOwner(), len(pages)
+	for _, page := range pages {
+		for i := range page {
+			page[i].Model = models[page[i].ID]
+		}
 	}
-	change := journal.ShardChange{Name: s.name()}
-	if change.Data, err = encodeShard(w.encoder, headerOf(w.scope.UID, w.model, w.externalVectors, w.loaded, segment.Attempts), segment); err != nil {
-		return err
-	}
-	w.stored = slices.DeleteFunc(w.stored, func(old shard) bool {
+	return head, pages, nil
+}
+
+// replace stores the head of a shard, and removes the shards that it overlaps.
+func (w *shardWriter) replace(ctx context.Context, s storedShard, head []byte) error {
+	change, pages := journal.ShardChange{Put: map[string][]byte{s.name(): head}}, []string(nil)
+	w.stored = slices.DeleteFunc(w.stored, func(old storedShard) bool {
 		overlaps := old.first <= s.last && s.first <= old.last
 		if overlaps {
-			change.Remove = append(change.Remove, old.name())
+			change.Remove, pages = append(change.Remove, old.name()), append(pages, old.pageNames()...)
 		}
 		return overlaps
 	})
 	w.stored = append(w.stored, s)
-	slices.SortFunc(w.stored, func(a, b shard) int { return cmp.Compare(a.first, b.first) })
-	return w.cfg.Store.ChangeIndexShards(ctx, w.fence, change)
-}
-
-func encodeShard(encoder *zstd.Encoder, h snapshotHeader, s *search.Segment) ([]byte, error) {
-	head, err := h.encode()
-	if err != nil {
-		return nil, err
+	slices.SortFunc(w.stored, func(a, b storedShard) int { return cmp.Compare(a.first, b.first) })
+	if err := w.store.change(ctx, change); err != nil {
+		return err
 	}
-	plain := bytes.NewBuffer(head)
-	_, err = s.WriteTo(plain)
-	return encoder.EncodeAll(plain.Bytes(), nil), err
+	return w.store.remove(ctx, pages)
 }

@@ -210,7 +210,7 @@ func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
 	}
 }
 
-// recordLoaded records the documents of a snapshot or a shard.
+// recordLoaded records the documents of a snapshot.
 func (l *loader) recordLoaded(attempts iter.Seq2[string, string], h snapshotHeader) {
 	others := make(map[string]string)
 	for _, id := range h.KeywordOnly {

@@ -2,6 +2,7 @@ package search
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -16,11 +17,9 @@ import (
 
 // BuildSegment analyses documents and builds a segment from them. It is pure and meant to run
 // outside the owner's mailbox. Errors wrap [ErrInvalidDocument] or [ErrInvalidVectors].
-func BuildSegment(docs []SegmentDoc) (*Segment, error) { return buildSegment(docs, true) }
-
-func buildSegment(docs []SegmentDoc, withCodes bool) (*Segment, error) {
+func BuildSegment(docs []SegmentDoc) (*Segment, error) {
 	b := newBuilder(docs)
-	b.vectors.omitCodes = !withCodes
+	b.vectors.reserve(embeddingsOf(docs))
 	for i := range docs {
 		if err := b.addDoc(&docs[i]); err != nil {
 			return nil, err
@@ -64,6 +63,7 @@ type occurrence struct{ term, chunk, freq uint32 }
 type builder struct {
 	seg          Segment
 	descs        []*storedDescription
+	traits       traitCache
 	vectors      vectorBuilder
 	terms        *termset.Set
 	vocabularies map[string]*vocabulary // by language
@@ -97,10 +97,8 @@ type indexedWord struct {
 // newBuilder sizes its buffers for documents of typical prose.
 func newBuilder(docs []SegmentDoc) *builder {
 	const bytesPerHit, hitsPerTerm, maxHits, maxTerms = 4, 4, 1 << 18, 1<<14 - 1
-	var embeddings []pipeline.Embedding
 	hits := 0
 	for i := range docs {
-		embeddings = append(embeddings, docs[i].Embeddings...)
 		for j := range docs[i].Chunks {
 			hits += len(docs[i].Chunks[j].Text) / bytesPerHit
 		}
@@ -108,10 +106,16 @@ func newBuilder(docs []SegmentDoc) *builder {
 	terms := min(hits/hitsPerTerm, maxTerms)
 	b := &builder{terms: termset.New(terms), freq: make([]uint32, 0, terms), hits: make([]occurrence, 0, min(hits, maxHits)),
 		vocabularies: make(map[string]*vocabulary)}
-	b.vectors.reserve(embeddings)
 	b.seg.docStart = []uint32{0}
 	b.tokenizer.Emit = b.addToken
 	return b
+}
+
+func embeddingsOf(docs []SegmentDoc) (all []pipeline.Embedding) {
+	for i := range docs {
+		all = append(all, docs[i].Embeddings...)
+	}
+	return all
 }
 
 func (b *builder) addDoc(d *SegmentDoc) error {
@@ -125,8 +129,8 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 	case d.RescoringVectors != nil && len(d.RescoringVectors) != len(d.Chunks):
 		return fmt.Errorf("%w: %d second vectors for %d chunks", ErrInvalidVectors, len(d.RescoringVectors), len(d.Chunks))
 	}
-	b.seg.docs = append(b.seg.docs, docMeta{id: strings.Clone(d.ID), attempt: strings.Clone(d.Attempt), title: strings.Clone(d.Title), mediaType: d.MediaType,
-		language: d.Language, created: filter.Nanos(d.Created), outline: outlineOf(d.Title, d.Chunks)})
+	b.seg.docs = append(b.seg.docs, docMeta{id: strings.Clone(d.ID), attempt: strings.Clone(d.Attempt), title: strings.Clone(d.Title),
+		created: filter.Nanos(d.Created), docTraits: b.traits.of(docTraits{d.MediaType, d.Language, outlineOf(d.Title, d.Chunks)})})
 	b.descs = append(b.descs, newDescription(Description{Version: d.Version, Name: d.Name, Date: d.Date, Metadata: d.Metadata, Types: d.Types}))
 	for i := range d.Chunks {
 		c := &d.Chunks[i]
@@ -171,14 +175,7 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 		b.freq[id] = 0
 	}
 	b.touched = b.touched[:0]
-	b.seg.lengths = append(b.seg.lengths, uint16(length))
-	b.seg.total += uint64(length)
-	if c.Page > 0 && b.seg.pages == nil {
-		b.seg.pages = make([]uint32, b.chunk)
-	}
-	if b.seg.pages != nil {
-		b.seg.pages = append(b.seg.pages, uint32(max(0, min(c.Page, math.MaxInt32))))
-	}
+	b.seg.appendChunk(uint16(length), uint32(max(0, min(c.Page, math.MaxInt32))))
 }
 
 // setLanguage switches the language of the analysis.
@@ -297,13 +294,11 @@ func (b *builder) finish() *Segment {
 	s.terms, s.descs, s.browse = d, newDescriptions(b.descs), new(browseIndex)
 	s.lengths, s.pages = shrinkToFit(s.lengths), shrinkToFit(s.pages)
 	s.names = newNameIndex(s.nameKeys())
-	s.vectors = b.vectors.finish(neverStop)
-	for l := range b.vocabularies {
-		s.languages = append(s.languages, l)
-	}
-	slices.Sort(s.languages)
+	s.vectors, s.languages = b.vectors.finish(neverStop), b.languages()
 	return &s
 }
+
+func (b *builder) languages() []string { return slices.Sorted(maps.Keys(b.vocabularies)) }
 
 // group sorts the occurrences by term with a counting sort, which keeps the chunk order. The
 // occurrences of term id are out[starts[id]:starts[id+1]].

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math/bits"
 	"slices"
+	"time"
 )
 
 // The merge policy is tiered. Each tier is eight times as large as the one below, and eight
@@ -19,8 +20,8 @@ const (
 	largeSegment = 1 << 18 // chunks; the largest result of a merge
 )
 
-// MaxMergeSegments is the most segments that one merge takes.
-const MaxMergeSegments = 128
+// maxMergeSegments is the most segments that one merge takes.
+const maxMergeSegments = 128
 
 func tierOf(s *segView) int {
 	live := s.seg.Chunks() - s.dead
@@ -31,9 +32,16 @@ func mostlyDead(s *segView) bool {
 	return s.dead*3 > s.seg.Chunks() || s.deadCount*3 > len(s.seg.docs) && s.seg.Chunks() == 0
 }
 
-// DeferMerges sets whether merges wait while the node has memory to spare, so that a load has the CPU.
-// They resume with the next change.
-func (x *Index) DeferMerges(deferred bool) { x.deferred.Store(deferred) }
+// lacksCodes is true for a segment from a shard, until a merge has rewritten it.
+func (s *Segment) lacksCodes() bool {
+	return slices.ContainsFunc(s.vectors, func(v vectorSet) bool { return v.codes == nil && v.needsCodes() })
+}
+
+// DeferMerges makes merges wait for a time, unless memory is short, so that a load and the searches that wait for it
+// have the CPU. They resume with the next change after that, or when the index is idle.
+func (x *Index) DeferMerges(wait time.Duration) {
+	x.deferredUntil.Store(time.Now().Add(wait).UnixNano())
+}
 
 // AwaitMerges waits until no merge is running. Errors are those of [Index.Compact].
 func (x *Index) AwaitMerges(ctx context.Context) error {
@@ -43,7 +51,7 @@ func (x *Index) AwaitMerges(ctx context.Context) error {
 // nextMerge returns the segments to merge next, or nil if there are none.
 func (x *Index) nextMerge() []segView {
 	v := x.View()
-	if m := x.options.Memory; v.Err() != nil || x.deferred.Load() && (m == nil || m.excess() <= 0) {
+	if m := x.options.Memory; v.Err() != nil || time.Now().UnixNano() < x.deferredUntil.Load() && (m == nil || m.excess() <= 0) {
 		return nil
 	}
 	budget := x.options.Memory.mergeBudget()
@@ -66,7 +74,7 @@ func pickMerge(segs []segView, budget int64) []segView {
 		var picked []segView
 		chunks, bytes := 0, int64(0)
 		for i := range segs {
-			if tierOf(&segs[i]) != tier || len(picked) == MaxMergeSegments {
+			if tierOf(&segs[i]) != tier || len(picked) == maxMergeSegments {
 				continue
 			}
 			s := segs[i].seg
@@ -82,7 +90,7 @@ func pickMerge(segs []segView, budget int64) []segView {
 		}
 	}
 	for i := range segs {
-		if mostlyDead(&segs[i]) {
+		if mostlyDead(&segs[i]) || segs[i].seg.lacksCodes() {
 			return segs[i : i+1 : i+1]
 		}
 	}
@@ -157,7 +165,7 @@ func (x *Index) replace(picked []segView, merged *Segment, moved [][]int) {
 			case to < 0:
 			case s == nil || s.deadDocs.has(uint32(doc)):
 				e.removeAt(0, uint32(to))
-			default:
+			case s.seg.descs[doc].Load() != merged.descs[to].Load():
 				merged.setDescription(uint32(to), s.seg.descs[doc].Load())
 			}
 		}
@@ -277,7 +285,7 @@ func pickIdleMerge(segs []segView, budget int64) []segView {
 	}
 	bySize := slices.SortedStableFunc(slices.Values(segs), func(a, b segView) int { return cmp.Compare(a.seg.Chunks(), b.seg.Chunks()) })
 	n, smaller, bytes := 0, 0, int64(0)
-	for i := range min(len(bySize), MaxMergeSegments) {
+	for i := range min(len(bySize), maxMergeSegments) {
 		s := bySize[i].seg
 		if bytes += s.fixedBytes; bytes > budget || smaller+s.Chunks() > largeSegment {
 			break

@@ -43,6 +43,7 @@ var (
 // compoundIndex finds the long words of a segment by any four bytes that they contain.
 type compoundIndex struct {
 	chunks bitmap   // of the documents that may contain compounds; nil: there are none
+	among  bitmap   // includes the terms of those documents; nil: unknown
 	starts []uint32 // bucket b is terms[starts[b]:starts[b+1]]
 	terms  []uint32
 }
@@ -84,7 +85,7 @@ func (c *compoundIndex) build(d *termDict) {
 	var words []string
 	size := 0
 	for i, word := range d.withPrefix(string(analysis.MarkSpelling)) {
-		if len(word) >= minPartLetters+minOtherLetters && c.occursIn(d.list(i), nil) {
+		if len(word) >= minPartLetters+minOtherLetters && (c.among == nil || c.among.has(uint32(i))) && c.occursIn(d.list(i), nil) {
 			terms, words, size = append(terms, uint32(i)), append(words, analysis.StripAccents(string(word))), size+len(word)
 		}
 	}
@@ -286,7 +287,7 @@ func (r *searchRun) isPartWord(base string) bool {
 			continue
 		}
 		for at, rest := range s.terms.withPrefix(prefix) {
-			if slices.Contains(partEndings, string(rest)) && s.compounds().occursIn(s.terms.list(at), r.allowed[i]) {
+			if len(rest) <= len(partEndings[0]) && slices.Contains(partEndings, string(rest)) && s.compounds().occursIn(s.terms.list(at), r.allowed[i]) {
 				return true
 			}
 		}

@@ -28,6 +28,11 @@ type storedDescription struct {
 }
 
 func newDescription(d Description) *storedDescription {
+	return newDescriptionNamed(d, strings.Clone(d.Name))
+}
+
+// newDescriptionNamed keeps name, which must equal d.Name, and no memory of d.
+func newDescriptionNamed(d Description, name string) *storedDescription {
 	keys, packed := make([]string, 0, 8), make([]byte, 0, 256)
 	for key := range d.Metadata {
 		keys = append(keys, key)
@@ -36,7 +41,7 @@ func newDescription(d Description) *storedDescription {
 	for _, key := range keys {
 		packed = filter.AppendPacked(packed, key, d.Metadata[key], d.Types[key])
 	}
-	return &storedDescription{version: d.Version, name: strings.Clone(d.Name), date: filter.Nanos(d.Date), metadata: filter.Packed(packed)}
+	return &storedDescription{version: d.Version, name: name, date: filter.Nanos(d.Date), metadata: filter.Packed(packed)}
 }
 
 // equals reports whether now has the same content as d.

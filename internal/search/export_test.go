@@ -27,3 +27,6 @@ func DropCodes(v *View) {
 		}
 	}
 }
+
+// LacksCodes reports whether the first segment of v has vectors that should have codes, and do not.
+func LacksCodes(v *View) bool { return v.segs[0].seg.lacksCodes() }

@@ -42,8 +42,9 @@ type Index struct {
 	merges    sync.WaitGroup
 	options   Options
 	usage     *indexUsage  // account in options.Memory
-	deferred  atomic.Bool  // see [Index.DeferMerges]
 	idleState atomic.Int32 // how recently documents changed, see [Index.tick]
+
+	deferredUntil atomic.Int64 // in Unix nanoseconds, see [Index.DeferMerges]
 }
 
 // New returns an empty index at revision 0. It starts no goroutine.

@@ -54,13 +54,13 @@ type decoder struct {
 	reserved    reservation
 	omitted     omittedPlanes
 	authentic   bool
-	omitCodes   bool            // build none for a set that is stored without them
 	digests     bool            // the snapshot is of digestsVersion
 	analyzer    analyzerVersion // the oldest of the segments read so far
 	scratch     [256]byte
-	unsummed    []byte  // short reads that sum has not seen yet
-	last        docMeta // the previous document
-	packed, key []byte  // buffers for metadata
+	unsummed    []byte    // short reads that sum has not seen yet
+	last        docTraits // of the previous document
+	traits      traitCache
+	packed, key []byte // buffers for metadata
 }
 
 // readSize is how many bytes are read at a time. Reads of this size bypass the buffer.
@@ -351,12 +351,13 @@ func (v *segView) markDeadChunks() {
 func (d *decoder) doc() (docMeta, *storedDescription) {
 	m, desc := docMeta{id: d.text()}, &storedDescription{version: int64(d.u64())}
 	m.attempt, desc.name = d.text(), d.textLike(m.id)
-	m.title, m.mediaType, m.language, m.created = d.textLike(desc.name), d.textLike(d.last.mediaType), d.textLike(d.last.language), int64(d.u64())
-	d.last, d.packed = m, d.packed[:0]
+	m.title = d.textLike(desc.name)
+	d.last = docTraits{mediaType: d.textLike(d.last.mediaType), language: d.textLike(d.last.language)}
+	m.created, d.packed = int64(d.u64()), d.packed[:0]
 	for i := d.u32(); i > 0 && d.err == nil; i-- {
 		key := d.textBytes()
 		if string(key) == outlineKey {
-			m.outline = d.text()
+			d.last.outline = d.text()
 			continue
 		}
 		if len(d.packed) > 0 && string(d.key) >= string(key) {
@@ -365,7 +366,7 @@ func (d *decoder) doc() (docMeta, *storedDescription) {
 		d.key = append(d.key[:0], key...)
 		d.packed = filter.AppendPacked(d.packed, d.key, d.textBytes(), 0)
 	}
-	desc.metadata = filter.Packed(d.packed)
+	m.docTraits, desc.metadata = d.traits.of(d.last), filter.Packed(d.packed)
 	if m.id == "" {
 		d.fail("a document without an id")
 	}
@@ -425,7 +426,7 @@ func (d *decoder) vectors(chunks int) vectorSet {
 	case d.err != nil:
 	case shape&hasCodes != 0:
 		d.codes(&v)
-	case shape&hasDigests == 0 && !d.omitCodes:
+	case shape&hasDigests == 0:
 		v.buildCodes(neverStop)
 	}
 	return v

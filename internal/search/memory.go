@@ -4,20 +4,22 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 	"weak"
 
 	"golang.org/x/sync/semaphore"
+
+	"granary.dev/granary/internal/search/spill"
 )
 
 // Memory limits the total memory of a node's indexes, including their merges and loads.
 // [Memory.Run] enforces the limit. A nil Memory has no limit.
 type Memory struct {
 	limit  int64
-	disk   spillStore
+	disk   *spill.Store
+	log    *slog.Logger
 	merges *semaphore.Weighted // of mergeBudget bytes
 	wake   chan struct{}
 
@@ -38,7 +40,7 @@ type Memory struct {
 func NewMemory(limit int64, dir string, log *slog.Logger) *Memory {
 	m := &Memory{limit: limit, wake: make(chan struct{}, 1), indexes: make(map[*indexUsage]struct{}),
 		minSpillBytes: 512 << 10, pinnedScanBytes: 16 << 20,
-		disk: spillStore{dir: dir, log: log, open: make(map[*os.File]int64)}}
+		disk: spill.NewStore(dir, log), log: log}
 	m.merges = semaphore.NewWeighted(m.mergeBudget())
 	return m
 }
@@ -58,7 +60,7 @@ func (m *Memory) Stats() MemoryStats {
 		return MemoryStats{}
 	}
 	indexes := len(m.residents())
-	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.bytes(), Indexes: int64(indexes), Evictions: m.evictions.Load()}
+	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.Bytes(), Indexes: int64(indexes), Evictions: m.evictions.Load()}
 }
 
 // smallMerge is the size in bytes up to which a merge does not wait for others.
@@ -171,10 +173,10 @@ func (l *reservation) release() {
 
 // reservePlane returns a file for a plane that does not fit in memory. Otherwise it reserves the
 // memory and returns nil.
-func (l *reservation) reservePlane(rows, stride int) *rowFile {
+func (l *reservation) reservePlane(rows, stride int) *spill.File {
 	bytes := int64(rows) * int64(stride)
-	if m := l.memory; m != nil && bytes >= m.minSpillBytes && l.held+bytes > m.pinnedScanBytes && !m.disk.failedRecently() && !m.fits(bytes) {
-		if f, err := m.disk.create(stride); err == nil {
+	if m := l.memory; m != nil && bytes >= m.minSpillBytes && l.held+bytes > m.pinnedScanBytes && !m.disk.FailedRecently() && !m.fits(bytes) {
+		if f, err := m.disk.Create(stride); err == nil {
 			return f
 		}
 	}

@@ -26,7 +26,7 @@ const (
 // closes the spill files. shrink, if not nil, is called when heavy work has ended, so that other
 // components can release memory too.
 func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
-	defer m.disk.closeAll()
+	defer m.disk.Close()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var changes, above int64
@@ -46,7 +46,7 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 				above = 0
 			}
 			if above == warnAfter {
-				m.disk.log.Warn("the active indexes exceed memory.indexes", "bytes", m.held.Load(), "limit", m.limit)
+				m.log.Warn("the active indexes exceed memory.indexes", "bytes", m.held.Load(), "limit", m.limit)
 			}
 			if changes == m.changes.Load() {
 				m.freeOSMemory(ctx, shrink)
@@ -179,7 +179,7 @@ func (m *Memory) spill(ctx context.Context, x *Index, scanned bool, spare int64)
 	}
 	slices.SortFunc(planes, func(a, b *plane) int { return len(b.resident()) - len(a.resident()) })
 	for _, p := range planes {
-		if m.excess() <= spare || int64(len(p.resident())) < m.minSpillBytes || ctx.Err() != nil || m.disk.failedRecently() || p.spillTo(&m.disk) != nil {
+		if m.excess() <= spare || int64(len(p.resident())) < m.minSpillBytes || ctx.Err() != nil || m.disk.FailedRecently() || p.spillTo(m.disk) != nil {
 			return
 		}
 		x.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
@@ -15,6 +15,7 @@ import (
 	"weak"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/spill"
 )
 
 const heldDims = 64
@@ -23,7 +24,7 @@ const heldDims = 64
 func capped(t *testing.T, limit int64) *Memory {
 	m := NewMemory(limit, t.TempDir(), slog.New(slog.DiscardHandler))
 	m.minSpillBytes, m.pinnedScanBytes = 1, 0
-	t.Cleanup(m.disk.closeAll)
+	t.Cleanup(m.disk.Close)
 	return m
 }
 
@@ -118,19 +119,10 @@ func TestN2_VectorsOnDiskAnswerAsInMemory(t *testing.T) {
 	}
 }
 
-func TestN2_FilesOfVectorsAreSealedAndNameless_INV15(t *testing.T) {
+func TestN2_UnreadableVectorsFailEveryUse(t *testing.T) {
 	m := capped(t, 1)
 	x := grown(t, Options{Memory: m})
-	p := x.View().segs[0].seg.vectors[0].high
-	f := p.file.Load()
-	stored := make([]byte, f.offset(f.count))
-	if _, err := f.file.ReadAt(stored, 0); err != nil || bytes.Contains(stored, asBytes(p.rows(3, 4, nil))[:12]) {
-		t.Errorf("a row is in plain, or %v", err)
-	}
-	if names, err := os.ReadDir(m.disk.dir); err != nil || len(names) > 0 {
-		t.Error(names, err)
-	}
-	f.file.WriteAt(stored[:f.offset(1)], f.offset(1)) // a good row in another's place
+	m.disk.Close()
 	merge := x.Compact(t.Context())
 	_, search := nearestIn(t, x)
 	_, save := x.View().WriteTo(&bytes.Buffer{})
@@ -151,7 +143,7 @@ func TestN2_WithoutADiskVectorsStayInMemory(t *testing.T) {
 	if !slices.Equal(w.finish().resident(), rows) {
 		t.Error("rows were lost when the disk got full")
 	}
-	os.Remove(m.disk.dir)
+	m.disk = spill.NewStore(filepath.Join(t.TempDir(), "missing"), m.log)
 	want, _ := nearestIn(t, grown(t, Options{}))
 	if got, err := nearestIn(t, grown(t, Options{Memory: m})); err != nil || got != want || m.Stats().OnDisk != 0 {
 		t.Errorf("%v, %+v", err, m.Stats())

@@ -42,8 +42,12 @@ type merger struct {
 // mergeDocuments lays out documents and chunks.
 func (m *merger) mergeDocuments() {
 	s := m.out
-	s.docStart = append(s.docStart, 0)
-	pages := slices.ContainsFunc(m.segs, func(v segView) bool { return v.seg.pages != nil })
+	docs, chunks := 0, 0
+	for _, v := range m.segs {
+		docs, chunks = docs+len(v.seg.docs)-v.deadCount, chunks+v.seg.Chunks()-v.dead
+	}
+	s.docs, m.descs = make([]docMeta, 0, docs), make([]*storedDescription, 0, docs)
+	s.docStart, s.lengths = make([]uint32, 1, docs+1), make([]uint16, 0, chunks)
 	for i := range m.segs {
 		v := &m.segs[i]
 		m.chunkAt[i] = make([]int32, v.seg.Chunks())
@@ -61,11 +65,7 @@ func (m *merger) mergeDocuments() {
 			s.docs, m.descs = append(s.docs, v.seg.docs[d]), append(m.descs, v.seg.descs[d].Load())
 			for c := from; c < to; c++ {
 				m.chunkAt[i][c] = int32(len(s.lengths))
-				s.lengths = append(s.lengths, v.seg.lengths[c])
-				s.total += uint64(v.seg.lengths[c])
-				if pages {
-					s.pages = append(s.pages, v.seg.page(c))
-				}
+				s.appendChunk(v.seg.lengths[c], v.seg.page(c))
 			}
 			s.docStart = append(s.docStart, uint32(len(s.lengths)))
 		}

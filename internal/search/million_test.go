@@ -17,7 +17,7 @@ func MillionWords(b *testing.B) func(question int, skipping bool) {
 	r := rand.New(rand.NewPCG(1, 1))
 	v := &View{shared: &viewShared{}}
 	for i := range segments {
-		s := &Segment{docs: []docMeta{{id: fmt.Sprint(i)}}, docStart: []uint32{0, chunks}, names: newNameIndex(nil), total: 110 * chunks}
+		s := &Segment{docs: []docMeta{{id: fmt.Sprint(i), docTraits: new(docTraits)}}, docStart: []uint32{0, chunks}, names: newNameIndex(nil), total: 110 * chunks}
 		for range chunks {
 			s.lengths = append(s.lengths, uint16(70+r.IntN(81)))
 		}

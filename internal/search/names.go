@@ -111,13 +111,19 @@ func (s *Segment) setDescription(doc uint32, d *storedDescription) {
 // nameKeys makes the keys of all documents.
 func (s *Segment) nameKeys() []uint64 {
 	var keys []uint64
-	stemmers := make(map[string]*analysis.Stemmer)
+	var stemmers stemmerCache
 	for doc := range s.docs {
-		language := s.docs[doc].language
-		if stemmers[language] == nil {
-			stemmers[language] = analysis.NewStemmer(language)
-		}
-		keys = appendNameKeys(keys, uint32(doc), s.descs[doc].Load().name, stemmers[language])
+		keys = appendNameKeys(keys, uint32(doc), s.descs[doc].Load().name, stemmers.of(s.docs[doc].language))
 	}
 	return keys
+}
+
+// stemmerCache has a stemmer for each language. The zero value is ready to use.
+type stemmerCache struct{ known map[string]*analysis.Stemmer }
+
+func (c *stemmerCache) of(language string) *analysis.Stemmer {
+	if c.known[language] == nil {
+		put(&c.known, language, analysis.NewStemmer(language))
+	}
+	return c.known[language]
 }

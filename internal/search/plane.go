@@ -5,15 +5,19 @@ import (
 	"sync/atomic"
 
 	"granary.dev/granary/internal/search/simd"
+	"granary.dev/granary/internal/search/spill"
 )
 
-// plane is a matrix of int8 rows. The rows are in memory or in a [rowFile], and may be spilled
+// ErrUnreadable reports that vectors spilled to disk cannot be read. The index must be loaded again.
+var ErrUnreadable = spill.ErrUnreadable
+
+// plane is a matrix of int8 rows. The rows are in memory or in a [spill.File], and may be spilled
 // while they are being read. Unreadable rows read as zeros, and [View.Err] reports the error from
 // then on.
 type plane struct {
 	stride int
 	memory atomic.Pointer[[]int8] // nil once the rows are in file
-	file   atomic.Pointer[rowFile]
+	file   atomic.Pointer[spill.File]
 }
 
 // planeBlock is how many rows a sequential read or write handles at a time.
@@ -45,7 +49,7 @@ func (p *plane) rows(from, to int, buf *[]int8) []int8 {
 		buf = new([]int8)
 	}
 	out := (*buf)[:0]
-	p.file.Load().read(from, to, func(_ int, rows []int8) { out = append(out, rows...) })
+	p.file.Load().Read(from, to, func(_ int, rows []int8) { out = append(out, rows...) })
 	*buf = out
 	return out
 }
@@ -56,7 +60,7 @@ func (p *plane) dot(q []int16, from int, out []int32) {
 		simd.Dot(q, (*rows)[from*p.stride:(from+len(out))*p.stride], out)
 		return
 	}
-	p.file.Load().read(from, from+len(out), func(at int, rows []int8) {
+	p.file.Load().Read(from, from+len(out), func(at int, rows []int8) {
 		simd.Dot(q, rows, out[at-from:][:len(rows)/p.stride])
 	})
 }
@@ -72,7 +76,7 @@ func (p *plane) prefetch(row int) {
 func (p *plane) err() error {
 	if p != nil {
 		if f := p.file.Load(); f != nil {
-			return f.err()
+			return f.Err()
 		}
 	}
 	return nil
@@ -91,7 +95,7 @@ func (p *plane) put(at int, row []int8) error {
 		copy(rows[at*p.stride:], row)
 		return nil
 	}
-	return p.file.Load().write(at, row)
+	return p.file.Load().Write(at, row)
 }
 
 // shrink frees the spare capacity of a plane that is not shared yet. p may be nil.
@@ -111,13 +115,13 @@ func shrinkToFit[T any](x []T) []T {
 }
 
 // spillTo moves the rows to a file of s.
-func (p *plane) spillTo(s *spillStore) error {
-	f, err := s.create(p.stride)
+func (p *plane) spillTo(s *spill.Store) error {
+	f, err := s.Create(p.stride)
 	if err != nil {
 		return err
 	}
-	if err := f.append(p.resident()); err != nil {
-		s.close(f.file)
+	if err := f.Append(p.resident()); err != nil {
+		f.Discard()
 		return err
 	}
 	p.file.Store(f) // first, so that a reader that finds no rows in memory finds the file
@@ -128,9 +132,9 @@ func (p *plane) spillTo(s *spillStore) error {
 // planeWriter builds a plane of a known size, in memory or directly in a file.
 type planeWriter struct {
 	stride int
-	rows   []int8   // not written to file yet
-	file   *rowFile // nil: all stays in memory
-	broken bool     // a write to file has failed
+	rows   []int8      // not written to file yet
+	file   *spill.File // nil: all stays in memory
+	broken bool        // a write to file has failed
 }
 
 func (w *planeWriter) write(rows []int8) {
@@ -145,7 +149,7 @@ func (w *planeWriter) flush() {
 	if w.file == nil || w.broken {
 		return
 	}
-	if w.broken = w.file.append(w.rows) != nil; !w.broken {
+	if w.broken = w.file.Append(w.rows) != nil; !w.broken {
 		w.rows = w.rows[:0]
 	}
 }
@@ -157,9 +161,9 @@ func (w *planeWriter) finish() *plane {
 	p := &plane{stride: w.stride}
 	p.file.Store(w.file)
 	if w.broken {
-		all := make([]int8, 0, w.file.count*w.stride+len(w.rows))
-		if all = p.rows(0, w.file.count, &all); p.err() == nil {
-			w.file.store.close(w.file.file)
+		all := make([]int8, 0, w.file.Len()*w.stride+len(w.rows))
+		if all = p.rows(0, w.file.Len(), &all); p.err() == nil {
+			w.file.Discard()
 			return newPlane(w.stride, append(all, w.rows...))
 		}
 	}

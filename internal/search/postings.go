@@ -2,7 +2,6 @@ package search
 
 import (
 	"encoding/binary"
-	"sort"
 	"sync"
 )
 
@@ -24,6 +23,12 @@ func beginPostings(out []byte, count int) postingWriter {
 func (w *postingWriter) add(chunk, frequency uint32) {
 	gap := uint64(int64(chunk) - w.last - 1)
 	w.last = int64(chunk)
+	if frequency == 1 && gap < 1<<13 { // one byte or two, without a branch that the CPU cannot predict
+		high := byte(gap >> 6)
+		second := (high + 0x7f) >> 7
+		w.out = append(w.out, byte(gap<<1)&0x7f|second<<7, high)[:len(w.out)+1+int(second)]
+		return
+	}
 	if frequency == 1 {
 		w.out = binary.AppendUvarint(w.out, gap<<1)
 		return
@@ -103,9 +108,8 @@ func validPostings(list []byte, n int) bool {
 	return len(list) == 0
 }
 
-// skipEvery is the number of postings between two skips. Skips therefore take at most an eighth of
-// a list's size.
-const skipEvery = 64
+// skipEvery is the number of postings between two skips. Skips therefore take at most half of a list's size.
+const skipEvery = 16
 
 // termCache caches what searches compute from long posting lists. Nothing in it is stored or
 // precomputed, because few terms are ever queried.
@@ -157,7 +161,7 @@ type skip struct {
 // skipsOf returns the skips of term i; none for a short list.
 func (d *termDict) skipsOf(i int) []skip {
 	list := d.list(i)
-	if postingCount(list) < 2*skipEvery {
+	if postingCount(list) < 4*skipEvery {
 		return nil
 	}
 	if known, ok := d.cache.skips.Load(i); ok {
@@ -180,6 +184,20 @@ func buildSkips(list []byte) []skip {
 	return skips
 }
 
+// skipsBefore counts the skips that precede a chunk. It gallops from the interpolated position, which is usually close,
+// so that it reads few cache lines.
+func skipsBefore(skips []skip, chunk uint32) int {
+	if len(skips) == 0 || skips[len(skips)-1].chunk < chunk {
+		return len(skips)
+	}
+	from := int(uint64(chunk) * uint64(len(skips)) / (uint64(skips[len(skips)-1].chunk) + 1))
+	end := len(skips)
+	for step := 1; from > 0 && skips[from-1].chunk >= chunk; step *= 2 {
+		from, end = max(0, from-step), from-1
+	}
+	return gallop(from, end, func(i int) bool { return skips[i].chunk < chunk })
+}
+
 // frequency returns how often the list's term occurs in a chunk. d is the dictionary of its segment.
 func (l *wordList) frequency(d *termDict, chunk uint32) uint32 {
 	if l.skips == nil {
@@ -194,7 +212,7 @@ func (l *wordList) seek(d *termDict, chunk uint32) postingReader {
 		l.skips = d.skipsOf(l.term)
 	}
 	p := readPostings(l.list)
-	if n := sort.Search(len(l.skips), func(i int) bool { return l.skips[i].chunk >= chunk }); n > 0 {
+	if n := skipsBefore(l.skips, chunk); n > 0 {
 		p.data, p.chunk, p.left = l.list[l.skips[n-1].at:], int64(l.skips[n-1].chunk), p.left-n*skipEvery
 	}
 	return p
@@ -203,7 +221,7 @@ func (l *wordList) seek(d *termDict, chunk uint32) postingReader {
 // frequencyIn returns how often the term of a list occurs in a chunk.
 func frequencyIn(list []byte, skips []skip, chunk uint32) uint32 {
 	data, at, now := readPostings(list).data, 0, int64(-1)
-	if n := sort.Search(len(skips), func(i int) bool { return skips[i].chunk >= chunk }); n > 0 {
+	if n := skipsBefore(skips, chunk); n > 0 {
 		data, now = list[skips[n-1].at:], int64(skips[n-1].chunk)
 	}
 	for at < len(data) { // postingReader, inlined

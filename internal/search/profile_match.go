@@ -27,8 +27,10 @@ type profileWord struct {
 	profile.Counts
 	term   *wordTerm
 	labels []uint64
-	common bool           // too many documents have it, and docs is empty
-	docs   []profileEntry // sorted
+	common bool // too many documents have it, and docs is empty
+	// unlabeled means that no document has it in its name, date or metadata. It is set only for a common word.
+	unlabeled bool
+	docs      []profileEntry // sorted
 }
 
 type profileEntry struct {
@@ -104,7 +106,11 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 	}
 	for i := range w.term.lists {
 		l := &w.term.lists[i]
-		for _, o := range v.segs[l.seg].openingsIn(l) {
+		openings := v.segs[l.seg].openingsIn(l)
+		if len(openings) > profile.MaxDocuments {
+			return to, -1
+		}
+		for _, o := range openings {
 			dead := v.segs[l.seg].deadDocs.has(o.doc)
 			if !dead || !v.restricted { // the frequency includes replaced versions, which must not count as other documents
 				counted += int(o.chunks)
@@ -141,6 +147,7 @@ func (v *View) countCommonLabels(words []profileWord) {
 			}
 		}
 		w.Total = max(w.Total, int64(min(labeled, maxCounted)))
+		w.unlabeled = labeled == 0 && len(w.term.named) == 0 && len(w.labels) == len(w.term.Forms)
 	}
 }
 
@@ -153,7 +160,7 @@ func (w *profileWord) chunksWith(v *View, d docRef) (n int) {
 		return 0
 	}
 	s := v.segs[d.seg].seg
-	if s.hasLabel(d.doc, w.labels) {
+	if !w.unlabeled && s.hasLabel(d.doc, w.labels) {
 		n = s.labeledChunks(d.doc, w.term.Word)
 	}
 	for i := range w.term.lists {
@@ -275,29 +282,37 @@ func (m *documentMatches) rate(words []profileWord, all profile.Collection) {
 
 // identifiedDocuments returns the allowed documents with an identifier in their profiles, in the view's order.
 func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collection) (out []matchedDocument) {
-	var identifiers map[docRef][]string
+	type mention struct {
+		docRef
+		word string
+	}
+	var mentions []mention
 	hasName := false // of long documents; a year then only chooses among them
 	for _, w := range words {
 		if !all.IsIdentifier(w.Counts) || w.IsWeak() && isWrittenAsCommonWord(r.query.Corrections.ForHighlights(r.query.Text), w.term.Word) {
 			continue
 		}
-		hasName = hasName || w.IsLong() && !isYear(w.term.Word)
+		hasName, mentions = hasName || w.IsLong() && !isYear(w.term.Word), slices.Grow(mentions, len(w.docs))
 		for _, e := range w.docs {
 			if _, ok := r.firstAllowedOf(namedDoc{seg: e.seg, doc: e.doc}); ok {
-				put(&identifiers, e.docRef, append(identifiers[e.docRef], w.term.Word))
+				mentions = append(mentions, mention{e.docRef, w.term.Word})
 			}
 		}
 	}
-	for d, words := range identifiers {
-		if hasName && !slices.ContainsFunc(words, func(w string) bool { return !isYear(w) }) {
-			continue
+	slices.SortStableFunc(mentions, func(a, b mention) int { return a.compare(b.docRef) })
+	identifiers := make([]string, len(mentions))
+	out = make([]matchedDocument, 0, len(mentions))
+	for i, d := range mentions {
+		if identifiers[i] = d.word; i == 0 || d.docRef != mentions[i-1].docRef {
+			s := &r.view.segs[d.seg]
+			out = append(out, matchedDocument{docRef: d.docRef, chunks: chunkRange{s.base + s.seg.docStart[d.doc], s.base + s.seg.docStart[d.doc+1]}})
 		}
-		s := &r.view.segs[d.seg]
-		out = append(out, matchedDocument{docRef: d, identifiers: words,
-			chunks: chunkRange{s.base + s.seg.docStart[d.doc], s.base + s.seg.docStart[d.doc+1]}})
+		last := &out[len(out)-1]
+		last.identifiers = identifiers[i-len(last.identifiers) : i+1]
 	}
-	slices.SortFunc(out, func(a, b matchedDocument) int { return a.compare(b.docRef) })
-	return out
+	return slices.DeleteFunc(out, func(d matchedDocument) bool {
+		return hasName && !slices.ContainsFunc(d.identifiers, func(w string) bool { return !isYear(w) })
+	})
 }
 
 // isWrittenAsCommonWord reports whether a query has a word in lower case, although it capitalizes others.

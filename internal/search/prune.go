@@ -9,7 +9,7 @@ import (
 )
 
 // lookupCost is the cost of looking up one chunk in a list, in postings read.
-const lookupCost = 48
+const lookupCost = 16
 
 // roundingSlack widens bounds by more than the rounding error of float32 sums.
 const roundingSlack = 1.001

@@ -3,7 +3,6 @@ package search
 import (
 	"cmp"
 	"errors"
-	"io"
 	"slices"
 	"sort"
 	"time"
@@ -48,13 +47,31 @@ type SegmentDoc struct {
 
 // docMeta holds what filters and hits need of a document, besides its description.
 type docMeta struct {
-	id        string
-	attempt   string
-	title     string
+	id      string
+	attempt string
+	title   string
+	created int64 // Unix nanoseconds, 0 when unknown
+	*docTraits
+}
+
+// docTraits are the attributes that most small documents share. They are immutable.
+type docTraits struct {
 	mediaType string
 	language  string
 	outline   string // see [outlineOf]
-	created   int64  // Unix nanoseconds, 0 when unknown
+}
+
+// traitCache lets documents without an outline share their traits. The zero value is ready to use.
+type traitCache struct{ known map[docTraits]*docTraits }
+
+func (c *traitCache) of(t docTraits) *docTraits {
+	shared := c.known[t]
+	if shared == nil {
+		if shared = new(t); t.outline == "" {
+			put(&c.known, t, shared)
+		}
+	}
+	return shared
 }
 
 // Segment is a part of an index: some documents, their postings and their vectors. It is
@@ -77,43 +94,6 @@ type Segment struct {
 	fixedBytes     int64          // memory that cannot be spilled, measured at creation
 }
 
-// BuildShard is [BuildSegment] without vector codes, for a segment that is stored, and merged once it is read.
-func BuildShard(docs []SegmentDoc) (*Segment, error) { return buildSegment(docs, false) }
-
-// WriteTo writes the segment as a snapshot.
-func (s *Segment) WriteTo(w io.Writer) (int64, error) {
-	return (&View{segs: []segView{{seg: s}}}).WriteTo(w)
-}
-
-// Without returns a shard that has no trace of the matching documents, or nil if no other is left.
-func (s *Segment) Without(match func(id string) bool) *Segment {
-	var e edit
-	e.add(segView{seg: s})
-	for doc := range s.docs {
-		if match(s.docs[doc].id) {
-			e.removeAt(0, uint32(doc))
-		}
-	}
-	out, _ := mergeSegments(e.segs, &reservation{}, neverStop)
-	for i := 0; out != nil && i < len(out.vectors); i++ {
-		out.vectors[i].codes = nil
-	}
-	return out
-}
-
-// ReadSegment reads what [Segment.WriteTo] wrote, which must be [Options.Authentic]. Errors are those of [Load].
-func ReadSegment(r io.Reader) (*Segment, error) {
-	d, v := newDecoder(r), new(View)
-	d.authentic, d.omitCodes = true, true
-	if err := d.run(v); err != nil {
-		return nil, err
-	}
-	if len(v.segs) != 1 || v.HasLegacyTerms() {
-		return nil, ErrVersion
-	}
-	return v.segs[0].seg, nil
-}
-
 // Attempts yields the id and the attempt of each document.
 func (s *Segment) Attempts(yield func(id, attempt string) bool) {
 	(&View{segs: []segView{{seg: s}}}).Attempts(yield)
@@ -132,6 +112,17 @@ func (s *Segment) Vectors() int {
 		n += len(s.vectors[i].chunks)
 	}
 	return n
+}
+
+// appendChunk adds the length and the page of a chunk to a segment that is being built.
+func (s *Segment) appendChunk(length uint16, page uint32) {
+	if page > 0 && s.pages == nil {
+		s.pages = make([]uint32, len(s.lengths))
+	}
+	if s.pages != nil {
+		s.pages = append(s.pages, page)
+	}
+	s.lengths, s.total = append(s.lengths, length), s.total+uint64(length)
 }
 
 // find returns the index of the document with that id.
@@ -194,7 +185,7 @@ func (s *Segment) bytes() int64 {
 func (s *Segment) measure() {
 	n := int64(len(s.byID)+len(s.docStart)+len(s.pages)+len(s.terms.offsets)+len(s.terms.starts)) * 4
 	n += int64(len(s.lengths))*2 + int64(len(s.names.all()))*8 + int64(len(s.terms.blob)+len(s.terms.postings))
-	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*8/skipEvery // skip lists, if every term were queried
+	n += int64(len(s.terms.sparseIndex))*8 + int64(len(s.terms.postings))*2/skipEvery // skip lists, for a quarter of the postings
 	n += s.compoundBytes()
 	for i := range s.vectors {
 		v := &s.vectors[i]
@@ -210,6 +201,6 @@ func (s *Segment) measure() {
 
 // Sizes of the fixed parts on a 64-bit machine.
 const (
-	docOverhead     = 176
+	docOverhead     = 144
 	segmentOverhead = 512
 )

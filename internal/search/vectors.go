@@ -37,6 +37,12 @@ func strideOf(dims int) int { return (dims + lanes - 1) / lanes * lanes }
 
 func (v *vectorSet) stride() int { return strideOf(v.dims) }
 
+// newVectorSet returns an empty set with room for some rows.
+func newVectorSet(space pipeline.Space, dims, rows int) vectorSet {
+	return vectorSet{space: space, dims: dims, chunks: make([]uint32, 0, rows), scales: make([]float32, 0, rows),
+		high: newPlane(strideOf(dims), make([]int8, 0, rows*strideOf(dims)))}
+}
+
 // findVectors returns the set of a space and dimension.
 func findVectors(sets []vectorSet, space pipeline.Space, dims int) *vectorSet {
 	for i := range sets {
@@ -70,9 +76,7 @@ func (b *vectorBuilder) reserve(embeddings []pipeline.Embedding) {
 		if s.dims == 0 || s.dims > MaxDims {
 			continue // add rejects it
 		}
-		bytes := n * strideOf(s.dims)
-		b.sets = append(b.sets, vectorSet{space: s.space, dims: s.dims, chunks: make([]uint32, 0, n), scales: make([]float32, 0, n),
-			high: newPlane(strideOf(s.dims), make([]int8, 0, bytes))})
+		b.sets = append(b.sets, newVectorSet(s.space, s.dims, n))
 	}
 }
 
@@ -84,7 +88,7 @@ func (b *vectorBuilder) add(chunk uint32, e *pipeline.Embedding) error {
 		}
 		set := findVectors(b.sets, e.Space, len(x))
 		if set == nil {
-			b.sets = append(b.sets, vectorSet{space: e.Space, dims: len(x)})
+			b.sets = append(b.sets, newVectorSet(e.Space, len(x), 0))
 			set = &b.sets[len(b.sets)-1]
 		}
 		if !set.push(chunk, x) {
@@ -122,29 +126,35 @@ func (v *vectorSet) push(chunk uint32, x []float32) bool {
 		largest = max(largest, a)
 	}
 	scale := largest / 127
-	if v.high == nil {
-		v.high = newPlane(v.stride(), nil)
-	}
-	high, low := v.high.grow(), []int8(nil)
-	if v.low != nil {
-		low = v.low.grow()
-	}
+	high, low := v.grow(chunk, float32(scale))
 	for i := 0; i < len(x) && scale > 0; i++ {
 		units := float64(x[i]) / scale
 		h := math.Round(units)
 		high[i] = int8(h)
 		if rest := int8(math.Round((units - h) * lowUnits)); rest != 0 {
 			if low == nil {
-				all := v.high.resident()
-				v.low = newPlane(v.stride(), make([]int8, len(all)-len(high), cap(all)))
-				low = v.low.grow()
+				low = v.addLowPlane()
 			}
 			low[i] = rest
 		}
 	}
-	v.chunks = append(v.chunks, chunk)
-	v.scales = append(v.scales, float32(scale))
 	return true
+}
+
+// grow appends a vector of zeros, and returns its rows. low is nil while the set has no low plane.
+func (v *vectorSet) grow(chunk uint32, scale float32) (high, low []int8) {
+	v.chunks, v.scales = append(v.chunks, chunk), append(v.scales, scale)
+	if v.low != nil {
+		low = v.low.grow()
+	}
+	return v.high.grow(), low
+}
+
+// addLowPlane gives the set a low plane of zeros, and returns its last row.
+func (v *vectorSet) addLowPlane() []int8 {
+	all := v.high.resident()
+	v.low = newPlane(v.stride(), make([]int8, len(all)-v.stride(), cap(all)))
+	return v.low.grow()
 }
 
 // queryVector is a query quantised for one space. It uses up to 15 bits per value, as many as keep

@@ -18,7 +18,7 @@ func TestP4_TheLargestVectorsDoNotOverflow(t *testing.T) {
 		for i := range x {
 			x[i] = float32(1 / math.Sqrt(float64(dims)))
 		}
-		set := vectorSet{dims: dims}
+		set := newVectorSet(0, dims, 0)
 		if !set.push(0, x) {
 			t.Fatal("refused")
 		}
@@ -181,7 +181,7 @@ func TestP4_AParallelScanFindsTheSame(t *testing.T) {
 func TestP4_TwoPlanesHoldAVectorToHalfAStepOfTheLowOne(t *testing.T) {
 	random := rand.New(rand.NewPCG(9, 9))
 	for _, x := range clustered(random, 50, 384, 3) {
-		set := vectorSet{dims: len(x)}
+		set := newVectorSet(0, len(x), 0)
 		set.push(0, x)
 		worst := 0.0
 		for i := range x {

@@ -23,7 +23,7 @@ type View struct {
 	visibleChunks int
 }
 
-// analyzerVersion identifies the rules by which texts were turned into terms.
+// analyzerVersion identifies the rules by which texts were turned into terms. A new one needs a new shardAnalyzer.
 type analyzerVersion uint8
 
 const (

@@ -37,10 +37,10 @@ var registerCopyOut = sync.OnceValue(func() error {
 })
 
 // copyOut runs a query whose last argument is a ticket for copy_out, and gives buf with what that appended.
-func (r *reader) copyOut(ctx context.Context, buf []byte, query string, args ...any) ([]byte, error) {
+func (r *reader) copyOut(ctx context.Context, buf []byte, query string, args []any, scan func(*sql.Rows) error) ([]byte, error) {
 	ticket := copyTickets.Add(1)
 	copyBuffers.Store(ticket, &buf)
 	defer copyBuffers.Delete(ticket)
-	err := r.few(ctx, query, append(args, ticket), func(*sql.Rows) error { return nil })
+	err := r.few(ctx, query, append(args, ticket), scan)
 	return buf, err
 }

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"sync"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
@@ -171,7 +171,7 @@ func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, err
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
-	row, err := s.readIndexRow(ctx, id)
+	row, err := s.readIndexRow(ctx, id, []byte{})
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (s *Store) indexData(ctx context.Context, id journal.Identity, row indexRow
 			}
 			return data, nil
 		}
-		next, err := s.readIndexRow(ctx, id)
+		next, err := s.readIndexRow(ctx, id, []byte{})
 		if err != nil {
 			return nil, err
 		}
@@ -206,13 +206,17 @@ func (s *Store) indexData(ctx context.Context, id journal.Identity, row indexRow
 	}
 }
 
-func (s *Store) readIndexRow(ctx context.Context, id journal.Identity) (indexRow, error) {
-	var r indexRow
-	err := s.read.row(ctx, `
-		SELECT gen, parts, sum, data FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
-		[]any{id.Tenant, id.Kind, id.ID}, &r.gen, &r.parts, &r.sum, &r.inline)
-	if errors.Is(err, sql.ErrNoRows) {
-		return r, fmt.Errorf("%w: search index of %s", journal.ErrNotFound, id)
+// readIndexRow appends the inline data to buffer.
+func (s *Store) readIndexRow(ctx context.Context, id journal.Identity, buffer []byte) (r indexRow, err error) {
+	found := false
+	r.inline, err = s.read.copyOut(ctx, buffer, `
+		SELECT gen, parts, sum, iif(length(data) > 0, copy_out(?4, data), 0) FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
+		[]any{id.Tenant, id.Kind, id.ID}, func(rows *sql.Rows) error {
+			found = true
+			return classify(rows.Scan(&r.gen, &r.parts, &r.sum, new(int64)))
+		})
+	if err == nil && !found {
+		err = fmt.Errorf("%w: search index of %s", journal.ErrNotFound, id)
 	}
 	return r, err
 }
@@ -241,16 +245,22 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 	if err := checkIdentity(id); err != nil {
 		return nil, err
 	}
-	row, err := s.readIndexRow(ctx, id)
+	buffer, _ := s.indexBuffers.Get().(*[]byte)
+	if buffer == nil {
+		buffer = new([]byte)
+	}
+	row, err := s.readIndexRow(ctx, id, (*buffer)[:0])
 	if err != nil {
 		return nil, err
 	}
+	*buffer = row.inline
 	fetch := func(n int, buf []byte) ([]byte, error) {
 		return s.read.copyOut(ctx, buf, `
 			SELECT copy_out(?6, data) FROM index_parts WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = ?4 AND part = ?5`,
-			id.Tenant, id.Kind, id.ID, row.gen, n)
+			[]any{id.Tenant, id.Kind, id.ID, row.gen, n}, func(*sql.Rows) error { return nil })
 	}
-	return s.codec.Open(codec.Parts{Name: "search index of " + id.String(), Inline: row.inline, Count: row.parts, Sum: row.sum, Fetch: fetch}), nil
+	return s.codec.Open(codec.Parts{Name: "search index of " + id.String(), Inline: row.inline, Count: row.parts, Sum: row.sum, Fetch: fetch,
+		Release: sync.OnceFunc(func() { s.indexBuffers.Put(buffer) })}), nil
 }
 
 // IndexShards implements journal.Store.
@@ -268,21 +278,26 @@ func (s *Store) shardNames(ctx context.Context, table string, id journal.Identit
 
 // ChangeIndexShards implements journal.Store.
 func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
-	if err := s.mayGrow(); err != nil && c.Name != "" {
+	if err := s.mayGrow(); err != nil && len(c.Put) > 0 {
 		return err
 	}
-	id, sum := f.Identity.Shard(c.Name), int64(s.codec.Sum(c.Data))
-	return s.write(ctx, id.Tenant, 256+len(c.Data), func(t *txn) error {
+	id, cost := f.Identity.Shard(""), stepCost*len(c.Remove)
+	for _, data := range c.Put {
+		cost += 256 + len(data)
+	}
+	return s.write(ctx, id.Tenant, cost, func(t *txn) error {
 		err := checkFence(t, f)
-		for _, name := range append(slices.Clip(c.Remove), c.Name) {
+		for _, name := range c.Replaced() {
 			if err == nil {
 				err = t.exec(`DELETE FROM indexes WHERE tenant = ?1 AND kind = ?2 AND id = ?3`, id.Tenant, id.Kind, name)
 			}
 		}
-		if err != nil || c.Name == "" {
-			return err
+		for name, data := range c.Put {
+			if err == nil {
+				err = t.exec(`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
+					id.Tenant, id.Kind, name, s.newGen(), int64(s.codec.Sum(data)), blob(data))
+			}
 		}
-		return t.exec(`INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?, ?, ?, ?, 0, ?, ?)`,
-			id.Tenant, id.Kind, id.ID, s.newGen(), sum, blob(c.Data))
+		return err
 	})
 }

@@ -227,7 +227,7 @@ func TestIndexReplacedDuringALoadIsLoadedAnew(t *testing.T) {
 	id := killGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
 	check(t, err, s.SaveIndex(t.Context(), f, make([]byte, 3<<20)))
-	stale, err := s.readIndexRow(t.Context(), id)
+	stale, err := s.readIndexRow(t.Context(), id, nil)
 	check(t, err)
 	for _, n := range []int{2 << 20, 10} { // by a large one and by a small one
 		check(t, s.SaveIndex(t.Context(), f, make([]byte, n)))

@@ -41,6 +41,8 @@ type Store struct {
 	files  *blobFiles
 	pins   filePins
 
+	indexBuffers sync.Pool // *[]byte, for [Store.OpenIndex]
+
 	bootGen int64 // generations at or below it belong to an earlier run
 	lastGen atomic.Int64
 

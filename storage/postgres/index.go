@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -257,16 +256,16 @@ func (s *Store) IndexShards(ctx context.Context, id journal.Identity) ([]string,
 
 // ChangeIndexShards implements journal.Store. It checks the fence last, so that commits wait for the owner row only briefly.
 func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
-	id := f.Identity.Shard(c.Name)
+	id := f.Identity.Shard("")
 	return s.bulk.of(id.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
-		for _, name := range append(slices.Clip(c.Remove), c.Name) {
+		for _, name := range c.Replaced() {
 			if _, err := tx.Exec(ctx, `DELETE FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3`, id.Tenant, id.Kind, name); err != nil {
 				return err
 			}
 		}
-		if c.Name != "" {
+		for name, data := range c.Put {
 			_, err := tx.Exec(ctx, `INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES ($1, $2, $3, nextval('index_gen'), 0, $4, $5)`,
-				id.Tenant, id.Kind, id.ID, int64(s.codec.Sum(c.Data)), blob(c.Data))
+				id.Tenant, id.Kind, name, int64(s.codec.Sum(data)), blob(data))
 			if err != nil {
 				return err
 			}

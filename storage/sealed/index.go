@@ -43,17 +43,19 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f journal.Fence, src io.Reade
 
 // ChangeIndexShards implements journal.Store.
 func (s *Store) ChangeIndexShards(ctx context.Context, f journal.Fence, c journal.ShardChange) error {
-	if size := int64(len(c.Data)); c.Name != "" {
-		r, err := s.sealIndex(ctx, f.Identity.Shard(c.Name), bytes.NewReader(c.Data), size)
+	sealed := make(map[string][]byte, len(c.Put))
+	for name, data := range c.Put {
+		size := int64(len(data))
+		r, err := s.sealIndex(ctx, f.Identity.Shard(name), bytes.NewReader(data), size)
 		if err != nil {
 			return err
 		}
-		c.Data = make([]byte, int64(indexHead)+framedSize(size))
-		if _, err := io.ReadFull(r, c.Data); err != nil {
+		sealed[name] = make([]byte, int64(indexHead)+framedSize(size))
+		if _, err := io.ReadFull(r, sealed[name]); err != nil {
 			return err
 		}
 	}
-	return s.Inner.ChangeIndexShards(ctx, f, c)
+	return s.Inner.ChangeIndexShards(ctx, f, journal.ShardChange{Remove: c.Remove, Put: sealed})
 }
 
 func (s *Store) sealIndex(ctx context.Context, id journal.Identity, src io.Reader, size int64) (io.Reader, error) {

@@ -260,10 +260,12 @@ func indexShards(t *testing.T, s *suite) {
 			t.Fatalf("shards of %s: %v, %v; want %v", id, got, err, names)
 		}
 	}
-	for _, c := range []journal.ShardChange{{Name: "c"}, {Name: "b"}, {Name: "a"}, {Name: "d"}, {Remove: []string{"d"}}, {Remove: []string{"b"}, Name: "a", Data: data}} {
+	for _, c := range []journal.ShardChange{
+		{Put: map[string][]byte{"c": nil, "b": nil, "a": nil, "d": nil}}, {Remove: []string{"d"}}, {Remove: []string{"b"}, Put: map[string][]byte{"a": data}},
+	} {
 		must(t, s.Journal.ChangeIndexShards(s.ctx, f, c))
 	}
-	wantErr(t, "a previous owner's shard", s.Journal.ChangeIndexShards(s.ctx, stale, journal.ShardChange{Remove: []string{"a"}, Name: "e"}), journal.ErrFenced)
+	wantErr(t, "a previous owner's shard", s.Journal.ChangeIndexShards(s.ctx, stale, journal.ShardChange{Remove: []string{"a"}, Put: map[string][]byte{"e": nil}}), journal.ErrFenced)
 	want(id, "a", "c")
 	want(grain("other", "notes"))
 	want(grain("acme", "note"))

@@ -50,7 +50,7 @@ func (c *pausable) pause() {
 }
 
 // minHeapGrowth is how many bytes a large heap may grow by between two collections, at least.
-const minHeapGrowth = 384 << 20
+const minHeapGrowth = 256 << 20
 
 // gcPercent lets a large heap grow by its part that has pointers, because only that part makes a collection expensive.
 // Go's default would reserve as much again for vectors, postings and packed documents.

@@ -22,6 +22,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -66,11 +68,15 @@ func (i Identity) Shard(name string) Identity {
 	return Identity{Kind: i.Kind + "/" + i.ID, Tenant: i.Tenant, ID: name}
 }
 
-// ShardChange removes shards of an index by name, and then stores one, unless Name is empty.
+// ShardChange removes and stores the values that the shards of an index consist of.
 type ShardChange struct {
 	Remove []string
-	Name   string
-	Data   []byte
+	Put    map[string][]byte // by name; replaces a value of that name
+}
+
+// Replaced returns the names whose stored values the change deletes.
+func (c ShardChange) Replaced() []string {
+	return slices.AppendSeq(slices.Clip(c.Remove), maps.Keys(c.Put))
 }
 
 // HeldError reports how long an acquisition must wait for the previous owner's lease. The wait
@@ -273,7 +279,7 @@ type Store interface {
 	// index is damaged or replaced during the read, the reader fails with ErrCorrupt, at the
 	// latest at the end.
 	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
-	// IndexShards lists the names of the shards of the grain's index, in order. Backups omit shards.
+	// IndexShards lists the values that the shards of the grain's index consist of, by name. Backups omit shards.
 	IndexShards(ctx context.Context, id Identity) ([]string, error)
 	// ChangeIndexShards applies a change atomically, under the fence.
 	ChangeIndexShards(ctx context.Context, f Fence, c ShardChange) error

@@ -15,6 +15,8 @@ type Parts struct {
 	Sum    uint32
 	// Fetch gives a part, for which it may use the room of buf. One that is not there is empty.
 	Fetch func(n int, buf []byte) ([]byte, error)
+	// Release, if set, is called by Close. Inline is not read afterwards.
+	Release func()
 }
 
 // partsAhead is how many parts are being fetched while one is read.
@@ -97,6 +99,8 @@ func (r *partReader) Close() error {
 	for _, done := range r.coming {
 		<-done
 	}
-	r.coming = nil
+	if r.coming, r.rest = nil, nil; r.Release != nil {
+		r.Release()
+	}
 	return nil
 }

@@ -1,4 +1,5 @@
-package search
+// Package spill keeps the vectors that do not fit in memory in encrypted temporary files.
+package spill
 
 import (
 	"crypto/aes"
@@ -14,14 +15,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 )
 
-// ErrUnreadable reports that vectors spilled to disk cannot be read. The index is unusable and
-// must be loaded again.
+// ErrUnreadable reports that vectors spilled to disk cannot be read.
 var ErrUnreadable = errors.New("search: vectors on disk cannot be read")
 
-// spillStore creates the files for rows that do not fit in memory.
-type spillStore struct {
+// Store creates the files for rows that do not fit in memory.
+type Store struct {
 	dir     string
 	log     *slog.Logger
 	buffers sync.Pool    // *rowBuffer
@@ -32,12 +33,20 @@ type spillStore struct {
 	closed bool
 }
 
-// rowFile holds rows that are encrypted individually, so that each can be read alone. The file is
+// NewStore returns a store for files in dir.
+func NewStore(dir string, log *slog.Logger) *Store {
+	return &Store{dir: dir, log: log, open: make(map[*os.File]int64)}
+}
+
+// blockRows is how many rows are read or written at a time.
+const blockRows = 256
+
+// File holds rows that are encrypted individually, so that each can be read alone. The file is
 // unlinked and its key exists only in memory (INV15). Both disappear with the last view that uses
 // the rows, or with the process. The file is read rather than mapped, because a bad sector in a
 // mapped file kills the process.
-type rowFile struct {
-	store  *spillStore
+type File struct {
+	store  *Store
 	file   *os.File
 	aead   cipher.AEAD
 	stride int
@@ -58,36 +67,37 @@ func (b *rowBuffer) nonce(row int) []byte {
 	return b.number[:]
 }
 
-func (s *spillStore) buffer() *rowBuffer {
+func (s *Store) buffer() *rowBuffer {
 	if b, ok := s.buffers.Get().(*rowBuffer); ok {
 		return b
 	}
 	return &rowBuffer{}
 }
 
-func (s *spillStore) create(stride int) (*rowFile, error) {
+// Create returns an empty file for rows of stride bytes.
+func (s *Store) Create(stride int) (*File, error) {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // never fails
 	block, err := aes.NewCipher(key[:])
 	if err != nil {
 		return nil, s.recordFailure(err)
 	}
-	f := &rowFile{store: s, stride: stride}
+	f := &File{store: s, stride: stride}
 	if f.aead, err = cipher.NewGCM(block); err != nil {
 		return nil, s.recordFailure(err)
 	}
 	if f.file, err = s.createUnlinked(); err != nil {
 		return nil, s.recordFailure(err)
 	}
-	runtime.AddCleanup(f, s.close, f.file) // views outlive their index, and nobody closes them
+	runtime.AddCleanup(f, s.release, f.file) // views outlive their index, and nobody closes them
 	return f, nil
 }
 
-func (s *spillStore) createUnlinked() (*os.File, error) {
+func (s *Store) createUnlinked() (*os.File, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, ErrClosed
+		return nil, os.ErrClosed
 	}
 	file, err := os.CreateTemp(s.dir, "rows-")
 	if err != nil {
@@ -101,36 +111,38 @@ func (s *spillStore) createUnlinked() (*os.File, error) {
 }
 
 // recordFailure records and logs a disk failure, and returns err.
-func (s *spillStore) recordFailure(err error) error {
+func (s *Store) recordFailure(err error) error {
 	s.failed.Store(time.Now().UnixNano())
 	s.log.Warn("failed to move vectors to disk; they stay in memory", "error", err)
 	return err
 }
 
-// failedRecently reports whether the disk failed within the last minute. This backoff avoids
+// FailedRecently reports whether the disk failed within the last minute. This backoff avoids
 // filling a nearly full disk over and over.
-func (s *spillStore) failedRecently() bool {
+func (s *Store) FailedRecently() bool {
 	return time.Since(time.Unix(0, s.failed.Load())) < time.Minute
 }
 
-func (s *spillStore) close(file *os.File) {
+func (s *Store) release(file *os.File) {
 	s.mu.Lock()
 	delete(s.open, file)
 	s.mu.Unlock()
 	_ = file.Close() // the content is no longer needed
 }
 
-func (s *spillStore) closeAll() {
+// Close closes all files. Later reads fail.
+func (s *Store) Close() {
 	s.mu.Lock()
 	open := s.open
 	s.open, s.closed = nil, true
 	s.mu.Unlock()
 	for file := range open {
-		s.close(file)
+		s.release(file)
 	}
 }
 
-func (s *spillStore) bytes() (n int64) {
+// Bytes returns the size of the open files.
+func (s *Store) Bytes() (n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, size := range s.open {
@@ -139,16 +151,16 @@ func (s *spillStore) bytes() (n int64) {
 	return n
 }
 
-func (f *rowFile) offset(row int) int64 { return int64(row) * int64(f.stride+f.aead.Overhead()) }
+func (f *File) offset(row int) int64 { return int64(row) * int64(f.stride+f.aead.Overhead()) }
 
-// append adds all of the rows or none. It must not be called again after an error.
-func (f *rowFile) append(rows []int8) error { return f.write(f.count, rows) }
+// Append adds all of the rows or none. It must not be called again after an error.
+func (f *File) Append(rows []int8) error { return f.Write(f.count, rows) }
 
-// write stores rows from a position on. No position may be written twice, because it is the nonce.
-func (f *rowFile) write(at int, rows []int8) error {
+// Write stores rows from a position on. No position may be written twice, because it is the nonce.
+func (f *File) Write(at int, rows []int8) error {
 	b := f.store.buffer()
 	defer f.store.buffers.Put(b)
-	for block := range slices.Chunk(asBytes(rows), planeBlock*f.stride) {
+	for block := range slices.Chunk(unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(rows))), len(rows)), blockRows*f.stride) {
 		offset := f.offset(at)
 		b.sealed = b.sealed[:0]
 		for row := range slices.Chunk(block, f.stride) {
@@ -168,23 +180,23 @@ func (f *rowFile) write(at int, rows []int8) error {
 	return nil
 }
 
-// read calls take with the rows [from, to), one block at a time, and with the number of each
-// block's first row.
-func (f *rowFile) read(from, to int, take func(at int, rows []int8)) {
+// Read calls take with the rows [from, to), one block at a time, and with the number of each
+// block's first row. Unreadable rows read as zeros, see [File.Err].
+func (f *File) Read(from, to int, take func(at int, rows []int8)) {
 	b := f.store.buffer()
-	for ; from < to; from += planeBlock {
-		if err := f.open(b, from, min(planeBlock, to-from)); err != nil {
+	for ; from < to; from += blockRows {
+		if err := f.open(b, from, min(blockRows, to-from)); err != nil {
 			failed := fmt.Errorf("%w: %w", ErrUnreadable, err)
 			f.failed.Store(&failed)
 			clear(b.plain)
 		}
-		take(from, asInt8(b.plain))
+		take(from, unsafe.Slice((*int8)(unsafe.Pointer(unsafe.SliceData(b.plain))), len(b.plain)))
 	}
 	f.store.buffers.Put(b)
 }
 
 // open reads and decrypts n rows into b.plain.
-func (f *rowFile) open(b *rowBuffer, from, n int) error {
+func (f *File) open(b *rowBuffer, from, n int) error {
 	each := int(f.offset(1))
 	b.sealed = slices.Grow(b.sealed[:0], n*each)[:n*each]
 	b.plain = slices.Grow(b.plain[:0], n*f.stride)[:n*f.stride]
@@ -199,7 +211,14 @@ func (f *rowFile) open(b *rowBuffer, from, n int) error {
 	return nil
 }
 
-func (f *rowFile) err() error {
+// Len counts the rows.
+func (f *File) Len() int { return f.count }
+
+// Discard frees a file that will not be read.
+func (f *File) Discard() { f.store.release(f.file) }
+
+// Err wraps [ErrUnreadable] once a read has failed.
+func (f *File) Err() error {
 	if err := f.failed.Load(); err != nil {
 		return *err
 	}
