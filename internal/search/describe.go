@@ -28,12 +28,13 @@ type storedDescription struct {
 }
 
 func newDescription(d Description) *storedDescription {
-	return newDescriptionNamed(d, strings.Clone(d.Name))
+	return &storedDescription{version: d.Version, name: strings.Clone(d.Name), date: filter.Nanos(d.Date),
+		metadata: filter.Packed(d.packMetadata(make([]byte, 0, 256)))}
 }
 
-// newDescriptionNamed keeps name, which must equal d.Name, and no memory of d.
-func newDescriptionNamed(d Description, name string) *storedDescription {
-	keys, packed := make([]string, 0, 8), make([]byte, 0, 256)
+// packMetadata appends the metadata in the form of [filter.Packed].
+func (d Description) packMetadata(packed []byte) []byte {
+	keys := make([]string, 0, 8)
 	for key := range d.Metadata {
 		keys = append(keys, key)
 	}
@@ -41,7 +42,7 @@ func newDescriptionNamed(d Description, name string) *storedDescription {
 	for _, key := range keys {
 		packed = filter.AppendPacked(packed, key, d.Metadata[key], d.Types[key])
 	}
-	return &storedDescription{version: d.Version, name: name, date: filter.Nanos(d.Date), metadata: filter.Packed(packed)}
+	return packed
 }
 
 // equals reports whether now has the same content as d.

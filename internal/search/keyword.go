@@ -3,6 +3,7 @@ package search
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"math"
 
 	"granary.dev/granary/internal/search/analysis"
@@ -151,11 +152,22 @@ func (s *scorer) add(list []byte) {
 
 // addAmong is like add for a few allowed chunks. It leaves the scores of the others out of the CPU's cache.
 func (s *scorer) addAmong(list []byte, allowed bitmap) {
-	for p := readPostings(list); p.next(); {
-		if c := uint32(p.chunk); allowed.has(c) {
-			s.scores[c] += termScore(s.weight, float32(p.freq), s.fixed, s.perTerm, s.lengths[c])
-			s.maxima[c/blockChunks] = max(s.maxima[c/blockChunks], math.Float32bits(s.scores[c]))
+	data := readPostings(list).data
+	for at, chunk := 0, -1; at < len(data); {
+		gap := int(data[at])
+		for shift := 7; data[at] >= 0x80; shift += 7 {
+			at++
+			gap += (int(data[at]) - 1) << (shift & 63)
 		}
+		last := at // of the gap
+		for at += gap & 1; data[at] >= 0x80; at++ {
+		}
+		if at, chunk = at+1, chunk+gap>>1+1; allowed[chunk>>6]>>(chunk&63)&1 == 0 {
+			continue
+		}
+		extra, _ := binary.Uvarint(data[last+1 : at])
+		s.scores[chunk] += termScore(s.weight, float32(1+gap&1+int(extra)), s.fixed, s.perTerm, s.lengths[chunk])
+		s.maxima[chunk/blockChunks] = max(s.maxima[chunk/blockChunks], math.Float32bits(s.scores[chunk]))
 	}
 }
 

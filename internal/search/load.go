@@ -402,7 +402,7 @@ func (d *decoder) vectors(chunks int) vectorSet {
 		return v
 	}
 	v.chunks = d.ascending(n)
-	v.scales = make([]float32, 0, len(v.chunks))
+	v.scales, v.oneEach = make([]float32, 0, len(v.chunks)), isIdentity(v.chunks)
 	for _, bits := range d.u32s(n) {
 		scale := math.Float32frombits(bits)
 		if math.IsNaN(float64(scale)) || scale < 0 || scale > math.MaxFloat32 {

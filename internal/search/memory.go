@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,8 +64,11 @@ func (m *Memory) Stats() MemoryStats {
 	return MemoryStats{Limit: m.limit, Held: m.held.Load(), OnDisk: m.disk.Bytes(), Indexes: int64(indexes), Evictions: m.evictions.Load()}
 }
 
-// smallMerge is the size in bytes up to which a merge does not wait for others.
-const smallMerge = 4 << 20
+// Sizes of merges in bytes, excluding vector planes.
+const (
+	smallMerge = 4 << 20  // up to this, a merge does not wait for others
+	largeMerge = 96 << 20 // above this, the node first returns its garbage to the OS
+)
 
 // mergeBudget returns how many bytes all larger merges may build at a time, excluding vector planes.
 func (m *Memory) mergeBudget() int64 {
@@ -150,6 +154,9 @@ func (l *reservation) acquireMergeBudget(ctx context.Context, bytes int64) error
 			return err
 		}
 		l.budget = budget
+	}
+	if bytes > largeMerge { // its arrays do not fit in the gaps that smaller ones have left
+		debug.FreeOSMemory()
 	}
 	l.add(bytes)
 	return nil

@@ -101,7 +101,9 @@ type probe struct {
 func (p *probe) add(source int) {
 	src := &p.scan.sources[source]
 	part, allowed, chunks := codes.Part{Set: src.set.codes, Allowed: src.allowedRows}, src.allowed, src.set.chunks
-	if allowed != nil {
+	if allowed != nil && src.set.oneEach { // spares a cache miss for each row
+		part.Allows = func(row int) bool { return allowed.has(uint32(row)) }
+	} else if allowed != nil {
 		part.Allows = func(row int) bool { return allowed.has(chunks[row]) }
 	}
 	p.parts, p.sources = append(p.parts, part), append(p.sources, int32(source))

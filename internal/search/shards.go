@@ -3,8 +3,10 @@ package search
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/shard"
 )
 
@@ -98,12 +100,16 @@ func (s *ShardBuilder) Finish() (*shard.Head, [][]shard.Document) {
 type ShardReader struct {
 	head     *shard.Head
 	seg      *Segment
-	descs    []*storedDescription
 	nameKeys []uint64
 	vectors  vectorBuilder
 	stemmers stemmerCache
 	traits   traitCache
 	misfit   bool // a document does not fit the head
+
+	// The descriptions of a shard take two allocations.
+	descs        []storedDescription
+	metadata     []byte
+	metadataEnds []int
 
 	inverter shard.Inverter
 	postings []byte // buffer
@@ -117,7 +123,8 @@ func (r *ShardReader) Begin(h *shard.Head, documents, chunks int) error {
 	if h.Analyzer != shardAnalyzer {
 		return fmt.Errorf("%w: analyzer %d", ErrVersion, h.Analyzer)
 	}
-	r.head, r.misfit, r.descs, r.nameKeys, r.vectors = h, false, r.descs[:0], r.nameKeys[:0], vectorBuilder{omitCodes: true}
+	r.head, r.misfit, r.nameKeys, r.vectors = h, false, r.nameKeys[:0], vectorBuilder{omitCodes: true}
+	r.descs, r.metadata, r.metadataEnds = make([]storedDescription, 0, documents), r.metadata[:0], r.metadataEnds[:0]
 	r.seg = &Segment{docs: make([]docMeta, 0, documents), docStart: make([]uint32, 1, documents+1), lengths: make([]uint16, 0, chunks), languages: h.Languages}
 	r.compoundTerms = newBitmap(len(h.Counts))
 	return r.inverter.Reset(h)
@@ -128,14 +135,16 @@ func (r *ShardReader) Add(d *shard.Document, now Description) {
 	s, doc := r.seg, uint32(len(r.seg.docs))
 	s.docs = append(s.docs, docMeta{id: d.ID, attempt: d.Attempt, title: d.Title, created: d.Created,
 		docTraits: r.traits.of(docTraits{d.MediaType, d.Language, d.Outline})})
+	desc := storedDescription{version: now.Version, name: d.Name, date: filter.Nanos(now.Date)}
 	if now.Name == d.Name {
-		r.descs = append(r.descs, newDescriptionNamed(now, d.Name))
 		for _, word := range d.NameWords {
 			r.nameKeys = append(r.nameKeys, word<<docBits|uint64(doc))
 		}
 	} else {
-		r.descs, r.nameKeys = append(r.descs, newDescription(now)), appendNameKeys(r.nameKeys, doc, now.Name, r.stemmers.of(d.Language))
+		desc.name, r.nameKeys = strings.Clone(now.Name), appendNameKeys(r.nameKeys, doc, now.Name, r.stemmers.of(d.Language))
 	}
+	r.descs, r.metadata = append(r.descs, desc), now.packMetadata(r.metadata)
+	r.metadataEnds = append(r.metadataEnds, len(r.metadata))
 	mayCompound := d.Language == "" || writesClosedCompounds(d.Language)
 	for i := range d.Chunks {
 		c, chunk := &d.Chunks[i], uint32(len(s.lengths))
@@ -175,7 +184,12 @@ func (r *ShardReader) Finish() (_ *Segment, err error) {
 	if s.terms, err = r.dictionary(); err != nil || r.misfit || !s.orderByID() {
 		return nil, shard.ErrCorrupt
 	}
-	s.descs, s.browse = newDescriptions(r.descs), new(browseIndex)
+	s.descs, s.browse = make(descriptions, len(r.descs)), new(browseIndex)
+	metadata, start := filter.Packed(r.metadata), 0
+	for i, end := range r.metadataEnds {
+		r.descs[i].metadata, start = metadata[start:end], end
+		s.descs[i].Store(&r.descs[i])
+	}
 	s.names, s.vectors = newNameIndex(slices.Clone(r.nameKeys)), r.vectors.finish(neverStop)
 	s.countLanguages()
 	s.measure()

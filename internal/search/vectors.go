@@ -24,6 +24,7 @@ type vectorSet struct {
 	high     *plane
 	low      *plane  // nil: all zeros, as for vectors that came as int8
 	maxScale float32 // largest of scales, which bounds the error of the high plane
+	oneEach  bool    // row i is the only vector of chunk i
 
 	codes *codes.Set // nil: the set is always scanned
 }
@@ -107,12 +108,21 @@ func (b *vectorBuilder) finish(stop func() bool) []vectorSet {
 		v.chunks, v.scales = shrinkToFit(v.chunks), shrinkToFit(v.scales)
 		v.high.shrink()
 		v.low.shrink()
-		v.maxScale = slices.Max(v.scales) // a set is never empty
+		v.maxScale, v.oneEach = slices.Max(v.scales), isIdentity(v.chunks) // a set is never empty
 		if !b.omitCodes {
 			v.buildCodes(stop)
 		}
 	}
 	return b.sets
+}
+
+func isIdentity(x []uint32) bool {
+	for i := range x {
+		if x[i] != uint32(i) {
+			return false
+		}
+	}
+	return true
 }
 
 // push quantises x and appends it; false when x has a value that is not finite.
