@@ -56,6 +56,22 @@ func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 	}
 }
 
+func TestAStreamOfSingleUploadsIsProcessedInFewBatches_N5_K5(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 50)()
+		for i := 50; i < 150; i++ {
+			time.Sleep(5 * time.Millisecond)
+			c.mustAdd(fmt.Sprint("note", i), fmt.Sprintf("the note of day%dx", i))
+		}
+		c.foundWithin(200*time.Millisecond, "day149x", "note149@1")
+		if n := w.faults.count("AddAttempts"); n > 10 {
+			t.Errorf("%d batches", n)
+		}
+	})
+}
+
 func TestBatchesAreFoundByKeywordWhileTheEmbedderHangs_K5(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {

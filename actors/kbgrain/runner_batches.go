@@ -23,6 +23,10 @@ const (
 	maxBatchBytes     = 512 << 10
 	// batchingTime is how long batching goes on after a batch, since batches themselves keep the queue short.
 	batchingTime = time.Second
+	// After a batch of lingerFrom documents, the next one starts batchLinger later at the earliest, unless it is half
+	// full. Concurrent single uploads would otherwise make small batches, each with its own commits.
+	lingerFrom  = 8
+	batchLinger = 100 * time.Millisecond
 )
 
 // batcher is the part of the runner that forms batches and commits their results.
@@ -31,6 +35,7 @@ type batcher struct {
 	chunking int             // running batches that begin with parsing
 	bulk     int             // those of them that took documents of a bulk load
 	until    time.Time       // see batchingTime
+	linger   time.Time       // see batchLinger
 	rejected map[string]bool // documents whose next run must be their own
 }
 
@@ -70,9 +75,17 @@ func (b *batcher) isDue(d *kb.Document, n kb.PendingStage) bool {
 	return (q.StageLen(n) >= longQueue || b.chunking > 0 || b.runner.cfg.Now().Before(b.until)) && b.accepts(d, n)
 }
 
-// isFilling reports whether the next batch should wait for the running one, and grow meanwhile.
+// isFilling reports whether the next batch should wait, and grow meanwhile. The runner is then woken again.
 func (b *batcher) isFilling(n kb.PendingStage) bool {
-	return n == kb.PendingKeywordIndex && b.chunking > 0 && b.runner.queue.StageLen(n) < maxBatchDocuments/2
+	r := b.runner
+	if n != kb.PendingKeywordIndex || r.queue.StageLen(n) >= maxBatchDocuments/2 {
+		return false
+	}
+	if b.chunking == 0 && r.cfg.Now().Before(b.linger) {
+		r.tasks.wakeAt(b.linger)
+		return true
+	}
+	return b.chunking > 0
 }
 
 // start begins a batch with the first documents of a queue. It returns false if there is no permit.
@@ -90,7 +103,11 @@ func (b *batcher) start(n kb.PendingStage) bool {
 			b.bulk++
 		}
 	}
-	r.host.record(b.take(run), func(err error) {
+	events := b.take(run)
+	if n == kb.PendingKeywordIndex && run.active >= lingerFrom {
+		b.linger = r.cfg.Now().Add(batchLinger)
+	}
+	r.host.record(events, func(err error) {
 		if err == nil { // otherwise the activation ends
 			b.launch(run)
 		}
