@@ -27,6 +27,9 @@ type shardWriter struct {
 	stored []storedShard // in order
 }
 
+// buildBytesPerChunk is roughly the memory that building a shard needs for a time.
+const buildBytesPerChunk = 4 << 10
+
 var errInterrupted = errors.New("the save was interrupted")
 
 // writeShards saves the changes of an index. The first save of an index that had one snapshot writes all shards.
@@ -162,6 +165,7 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 		return errInterrupted
 	}
 	s.build = rand.Uint64()
+	defer w.cfg.Memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
 	head, pages, err := w.build(ctx, &s, docs)
 	for i := 0; i < len(pages) && err == nil; i++ {
 		var page shard.PageWriter
