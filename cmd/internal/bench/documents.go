@@ -165,7 +165,7 @@ func (b *documentsBench) addSingles(ctx context.Context) error {
 		err := inParallel(connections, b.singles, func(i int) error {
 			n := b.documents + i
 			return b.server.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("single", int(k.GetDocumentCounts()["READY"])+i), MediaType: "text/plain", Metadata: recordMetadata(n)},
+				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("single", k.GetRevision(), "-", i), MediaType: "text/plain", Metadata: recordMetadata(n)},
 				Source: &granaryv1.CreateDocumentRequest_Text{Text: b.corpus.passage(n)}}, new(granaryv1.CreateDocumentResponse))
 		})
 		if err != nil {
