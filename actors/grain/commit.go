@@ -72,6 +72,7 @@ func (w *Write) Finish(err, dependentErr error) {
 type Effect struct {
 	Event         kb.Event
 	Before, After *kb.Document
+	Bulk          *kb.BulkChange // in place of Before and After, if the event [kb.AffectsManyDocuments]
 }
 
 // DocumentID returns the ID of the changed document, or "" if there is none.

@@ -52,8 +52,8 @@ func (b *Build) Matches(d *kb.Document) bool {
 	return d != nil && d.State != kb.StateDeleting && d.Live != nil && d.Live.Attempt == b.Doc.Live.Attempt
 }
 
-// ChunksLeft returns how many chunks of the live version a running build has yet to embed.
-func (b *Build) ChunksLeft() int { return max(0, b.Doc.Live.Chunks-int(b.embedded.Load())) }
+// ChunksDone returns how many chunks a running build has embedded.
+func (b *Build) ChunksDone() int { return int(b.embedded.Load()) }
 
 // Run performs the build. It returns a panic as an error.
 func (b *Build) Run(ctx context.Context) (m *BuildResult) {

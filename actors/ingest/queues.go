@@ -2,50 +2,6 @@ package ingest
 
 import "granary.dev/granary/internal/domain/kb"
 
-// BuildQueue holds the documents that wait for a build, in FIFO order.
-type BuildQueue struct {
-	order  []string
-	in     map[string]int // the chunks of each document
-	chunks int
-}
-
-// Add appends a document, unless it is queued already.
-func (q *BuildQueue) Add(id string, chunks int) {
-	if _, queued := q.in[id]; queued {
-		return
-	}
-	if q.in == nil {
-		q.in = make(map[string]int)
-	}
-	q.in[id] = chunks
-	q.chunks += chunks
-	q.order = append(q.order, id)
-}
-
-// Remove takes a document out of the queue.
-func (q *BuildQueue) Remove(id string) {
-	q.chunks -= q.in[id]
-	delete(q.in, id)
-}
-
-// Peek returns the first document without removing it.
-func (q *BuildQueue) Peek() (id string, ok bool) {
-	for len(q.order) > 0 {
-		if _, queued := q.in[q.order[0]]; queued {
-			return q.order[0], true
-		}
-		q.order = q.order[1:]
-	}
-	q.order = nil
-	return "", false
-}
-
-// Len returns the number of queued documents.
-func (q *BuildQueue) Len() int { return len(q.in) }
-
-// Chunks returns the number of chunks in the queued documents.
-func (q *BuildQueue) Chunks() int { return q.chunks }
-
 // Lane separates documents that were queued by themselves from those of a bulk load, which they overtake.
 type Lane uint8
 

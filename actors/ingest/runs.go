@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -43,6 +44,13 @@ func (r *Runs) Begin(s journal.Scope, attempts ...string) (end func()) {
 			close(l.ended)
 		}
 	}
+}
+
+// Snapshot returns a registry of the runs that are active now, to wait for them and not for later ones.
+func (r *Runs) Snapshot() *Runs {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return &Runs{active: maps.Clone(r.active)}
 }
 
 // Wait waits until the matching runs have ended, or ctx is done. A nil match selects all runs.

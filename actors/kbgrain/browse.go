@@ -155,7 +155,7 @@ func browse(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, read func(*re
 			})
 		}))
 	}
-	if g.ensureWork().expiring > 0 || g.storingUse {
+	if g.ensureWork().expiring || g.storingUse {
 		g.AfterCommitted(grain.OrReply(c, start))
 		return
 	}

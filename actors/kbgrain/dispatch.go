@@ -42,7 +42,14 @@ func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCa
 	if op.use {
 		g.recordUse(m)
 	}
-	g.expire()
+	if g.expire(); g.isExpiryBehind() {
+		g.AfterCommitted(grain.OrReply(c, func() {
+			if !grain.ReplyIfExpired(c) {
+				g.Handle(c)
+			}
+		}))
+		return
+	}
 	op.handle(g, g.markBypass(c, m.GetHeader()), m)
 }
 

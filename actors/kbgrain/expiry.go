@@ -11,7 +11,7 @@ import (
 // expireBatch is how many documents expire in one write.
 const expireBatch = grain.MaxBatchEvents
 
-// expire deletes what has expired: the idle knowledge base, previous versions, or documents. Reads check the
+// expire deletes what has expired: the idle knowledge base, previous versions, or a batch of documents. Reads check the
 // clock too, so an expired document is hidden before its deletion is committed.
 func (g *kbGrain) expire() {
 	if !g.isOpen() {
@@ -22,15 +22,22 @@ func (g *kbGrain) expire() {
 		return
 	}
 	g.record(g.kb.Versions.Expire(now), nil)
-	for {
-		events := g.kb.Documents.Expire(now, expireBatch)
-		if len(events) == 0 || g.Err() != nil {
-			return
-		}
-		w := g.ensureWork()
-		w.expiring++
-		g.record(events, func(error) { w.expiring-- })
+	if !g.kb.Documents.HasExpired(now) || g.ensureWork().expiring {
+		return
 	}
+	w := g.work
+	w.expiring = true
+	g.record(g.kb.Documents.Expire(now, expireBatch), func(err error) {
+		if w.expiring = false; err == nil {
+			g.expire()
+		}
+	})
+}
+
+// isExpiryBehind reports whether expired documents wait for the commit of an earlier batch. Calls wait too, because
+// counts would include those documents, and a longer retention would bring them back.
+func (g *kbGrain) isExpiryBehind() bool {
+	return g.work != nil && g.work.expiring && !g.AllCommitted() && g.kb.Documents.HasExpired(g.cfg.Now())
 }
 
 // lastUseCounter stores the last use of a knowledge base that expires when idle. It is written at most once per

@@ -67,14 +67,13 @@ func (g *kbGrain) mayNeedBuilds() bool {
 	if g.kb.Generations.Building() != nil || len(g.kb.Generations.UnusedModels()) > 0 || g.chooseModel(g.kb.Config(), tenantDefault) != g.recordedModel() {
 		return true
 	}
-	model, vectors := g.servingModel(), g.kb.Generations.Serving().Vectors
-	return g.kb.Documents.View().Count(func(d *kb.Document) bool { return d.HasStaleVectors(model, vectors) }) > 0
+	return g.countUnbuilt().stale() > 0
 }
 
 // endRollbackWindow ends the previous generation once its time is up.
 func (g *kbGrain) endRollbackWindow() {
-	if g.CanDecide() {
-		g.record(g.kb.Generations.EndFormer(g.cfg.Now()), nil)
+	if events := g.kb.Generations.EndFormer(g.cfg.Now()); len(events) > 0 && g.CanDecide() {
+		g.ensureWork().switcher.record(events, g.endRollbackWindow)
 	}
 }
 
@@ -100,41 +99,42 @@ func (r *rebuilder) migrateModel() {
 		// keyword search until it has vectors of the new model.
 		events, err = r.kb.Generations.Replace(kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors}, current, r.cfg.Now().Add(rollbackWindow))
 	}
-	if err != nil {
-		return
+	if err == nil && r.switcher.record(events, r.migrateModel) {
+		r.Log().Info("the embedding model has changed; reindexing the documents", "documents", r.kb.Documents.Len())
 	}
-	r.Log().Info("the embedding model has changed; reindexing the documents", "documents", r.kb.Documents.Len())
-	r.host.record(events, nil)
 }
 
 // promoteIfComplete promotes the next generation once it has all documents, unless it is held or paused.
 func (r *rebuilder) promoteIfComplete() {
 	next := r.kb.Generations.Building()
-	if next == nil || next.Hold || next.Paused || !r.isComplete() || r.index.Preparing() {
+	if next == nil || next.Hold || next.Paused || !r.isComplete() || r.index.Preparing() || r.switcher.isPreparing() {
 		return
 	}
 	r.index.Prepare(*next, func(err error) {
-		if b := r.kb.Generations.Building(); err != nil || !r.CanDecide() || b == nil || b.ID != next.ID || b.Hold || b.Paused {
-			return
-		}
-		if events, err := r.kb.Generations.Promote(r.cfg.Now().Add(rollbackWindow), false); err == nil {
-			r.host.record(events, nil)
+		if err == nil {
+			r.promote(next.ID)
 		}
 	})
 }
 
+// promote promotes a generation whose index is prepared, unless something has come between.
+func (r *rebuilder) promote(id int64) {
+	if b := r.kb.Generations.Building(); !r.CanDecide() || b == nil || b.ID != id || b.Hold || b.Paused {
+		return
+	}
+	if events, err := r.kb.Generations.Promote(r.cfg.Now().Add(rollbackWindow), false); err == nil {
+		r.switcher.record(events, func() { r.promote(id) })
+	}
+}
+
 // isComplete reports whether the next generation has all documents.
 func (r *rebuilder) isComplete() bool {
-	b := r.ensurePlan()
-	if b.next.Len() > 0 {
-		return false
-	}
-	for _, run := range b.runs {
-		if !run.Serving || r.kb.Document(run.Doc.ID).Unbuilt() {
+	for _, run := range r.plan.runs {
+		if !run.Serving {
 			return false
 		}
 	}
-	return true
+	return r.countUnbuilt().next == 0
 }
 
 // prepareSwitch calls done. If the call promotes or rolls back, it first prepares the index of the generation
@@ -163,7 +163,7 @@ func (r *rebuilder) collectUnusedVectors() {
 		return
 	}
 	model, scope, fence := unused[0], r.scope(), r.Fence()
-	if model == r.cfg.Models.Of(r.kb).InterimName() && r.kb.Documents.Pending()+r.interimCount() > 0 {
+	if model == r.cfg.Models.Of(r.kb).InterimName() && r.kb.Documents.Pending()+r.countUnbuilt().interim > 0 {
 		return // new documents still use these vectors
 	}
 	r.collecting = model
@@ -261,21 +261,9 @@ func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
 	return requested, nil
 }
 
-// keywordOnlyCount counts the documents whose vectors are from neither the serving nor the interim model.
-func (r *rebuilder) keywordOnlyCount() int {
-	b := r.ensurePlan()
-	n := b.serving.Len()
-	for _, run := range b.runs {
-		if run.Serving && !run.ReplacesInterim {
-			n++
-		}
-	}
-	return n
-}
-
 // searchNotice returns the notice for a semantic or hybrid search while some documents lack usable vectors.
 func (r *rebuilder) searchNotice(access *retrieval.Access) string {
-	n := r.keywordOnlyCount()
+	n := r.countUnbuilt().keywordOnly
 	if n > 0 && access.Restricted {
 		n = r.countVisibleStale(access)
 	}
@@ -288,11 +276,11 @@ func (r *rebuilder) searchNotice(access *retrieval.Access) string {
 // generationsProto returns the generations as clients see them, the serving one first.
 func (r *rebuilder) generationsProto() []*granaryv1.Generation {
 	built, all := r.kb.Generations.Built()
-	keywordOnly, interim := r.keywordOnlyCount(), r.interimCount()
+	unbuilt := r.countUnbuilt()
 	serving := r.kb.Generations.Serving()
 	serving.Model = r.servingModel()
-	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-keywordOnly-interim, all)}
-	if out[0].InterimCount = int64(interim); interim > 0 {
+	out := []*granaryv1.Generation{generationProto(r.ID().ID, &serving, granaryv1.GenerationState_GENERATION_STATE_SERVING, all-unbuilt.stale(), all)}
+	if out[0].InterimCount = int64(unbuilt.interim); unbuilt.interim > 0 {
 		out[0].WaitReason, out[0].InterimTimeLeft = r.waitReason(serving), r.interimTimeLeft()
 	}
 	if next := r.kb.Generations.Building(); next != nil {

@@ -149,7 +149,7 @@ func (g *kbGrain) Restore(ctx context.Context, snapshot []byte) (grain.State, er
 // Adopt implements [grain.Behavior].
 func (g *kbGrain) Adopt(s grain.State, counters []journal.Counter) {
 	g.kb, g.activatedAt, g.lastUse = s.(kbState).KB, g.cfg.Now(), lastUseOf(counters)
-	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{done: g.kb.WasSwept(), fromStart: g.kb.Revision() == 0}
+	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{done: g.kb.WasSwept() || g.kb.Revision() == 0}
 }
 
 // Freeze implements [grain.Behavior]. A deleted knowledge base needs no snapshot except that of its erasure.
@@ -158,14 +158,15 @@ func (g *kbGrain) Freeze() *grain.Frozen {
 		return nil
 	}
 	// New garbage needs an event, except that of a reindex.
-	swept := (g.sweep.done || g.sweep.fromStart) && !g.HasPendingWork() && g.kb.Generations.Building() == nil
+	swept := g.sweep.done && !g.HasPendingWork() && g.kb.Generations.Building() == nil
 	return grain.FreezeKB(g.kb, g.cfg.Format(), swept)
 }
 
 // kbState adapts kb.KB to [grain.State].
 type kbState struct {
 	*kb.KB
-	capture *[]grain.Effect // collects the effect of each event; nil during replay
+	capture  *[]grain.Effect // collects the effect of each event; nil during replay
+	prepared *kb.PreparedSwitch
 }
 
 // ApplyEvent implements [grain.State].
@@ -174,21 +175,15 @@ func (s kbState) ApplyEvent(e journal.Event, ev kb.Event) error {
 		return s.Apply(e.Seq, e.Time, ev)
 	}
 	if kb.AffectsManyDocuments(ev) {
-		return s.applyToMany(e, ev)
+		bulk := &kb.BulkChange{Prepared: s.prepared}
+		*s.capture = append(*s.capture, grain.Effect{Event: ev, Bulk: bulk})
+		return s.ApplyToMany(e.Seq, e.Time, ev, bulk)
 	}
 	id := kb.Subject(ev)
 	before := s.Document(id)
 	err := s.Apply(e.Seq, e.Time, ev)
 	*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: before, After: s.Document(id)})
 	return err
-}
-
-// applyToMany captures one effect for the event itself, and one for each document that it changed.
-func (s kbState) applyToMany(e journal.Event, ev kb.Event) error {
-	*s.capture = append(*s.capture, grain.Effect{Event: ev})
-	return s.ApplyToMany(e.Seq, e.Time, ev, func(old, now *kb.Document) {
-		*s.capture = append(*s.capture, grain.Effect{Event: ev, Before: old, After: now})
-	})
 }
 
 // NeedsCounters implements [grain.State]. The last use of a knowledge base that expires when idle is a counter.

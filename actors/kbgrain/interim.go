@@ -13,36 +13,24 @@ import (
 // A local model is several times slower than the built-in one. So new documents become ready with interim
 // vectors of the built-in model, and the rebuilder replaces those like any other stale vectors.
 
-// resume plans the builds that an earlier activation left. Its wake-up row may exist for them alone, which the
-// loaded state does not show.
+// resume is for an activation that finds builds left. The wake-up row may exist for them alone, which is not known
+// before the rebuilder exists.
 func (r *rebuilder) resume() {
-	if b := r.ensurePlan(); b.serving.Len()+b.interim.Len() > 0 {
+	if r.countUnbuilt().stale() > 0 {
 		r.MarkWakeupUnknown()
 	}
 }
 
-// interimCount counts the documents that wait for the serving model.
-func (r *rebuilder) interimCount() int {
-	b, model := r.ensurePlan(), r.cfg.Models.Of(r.kb)
-	n := b.interim.Len()
-	for id := range b.runs {
-		if model.IsInterim(r.kb.Document(id)) {
-			n++
-		}
-	}
-	return n
-}
-
 // interimTimeLeft estimates how long replacing the interim vectors will take, or returns nil if that is unknown.
 func (r *rebuilder) interimTimeLeft() *durationpb.Duration {
-	b := r.ensurePlan()
-	chunks, runs := b.interim.Chunks(), 0
+	b := &r.plan
+	chunks, runs := int(r.countUnbuilt().interimChunks), 0
 	for _, run := range b.runs {
 		if run.ReplacesInterim {
-			chunks, runs = chunks+run.ChunksLeft(), runs+1
+			chunks, runs = chunks-run.ChunksDone(), runs+1
 		}
 	}
-	left := b.speed.TimeFor(chunks / max(1, runs))
+	left := b.speed.TimeFor(max(0, chunks) / max(1, runs))
 	if left == 0 || r.waitReason(r.kb.Generations.Serving()) != "" {
 		return nil
 	}
@@ -52,32 +40,15 @@ func (r *rebuilder) interimTimeLeft() *durationpb.Duration {
 // visibleInterim describes the interim vectors of the documents that a search may show. A restricted caller
 // gets no estimate, because it depends on hidden documents (INV17).
 func (r *rebuilder) visibleInterim(access *retrieval.Access) (out retrieval.Interim) {
-	model := r.cfg.Models.Of(r.kb)
-	if model.Interim == nil || r.interimCount() == 0 {
+	model, interim := r.cfg.Models.Of(r.kb), r.countUnbuilt().interim
+	if interim == 0 {
 		return out
 	}
 	if !access.Restricted {
-		return retrieval.Interim{Documents: int32(r.interimCount()), TimeLeft: r.interimTimeLeft()}
+		return retrieval.Interim{Documents: int32(interim), TimeLeft: r.interimTimeLeft()}
 	}
 	out.Documents = int32(r.kb.Documents.View().Count(func(d *kb.Document) bool { return model.IsInterim(d) && access.Allows(d) }))
 	return out
-}
-
-// hasUncommittedInterim reports whether a pending commit gives a document interim vectors. The plan learns of
-// that only afterwards, but the same commit must keep the wake-up row (INV10).
-func (r *rebuilder) hasUncommittedInterim() bool {
-	model := r.cfg.Models.Of(r.kb)
-	if model.Interim == nil {
-		return false
-	}
-	for _, wr := range r.Uncommitted() {
-		for _, e := range wr.Effects {
-			if model.IsInterim(e.After) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // hasSpareCapacity reports whether another build may start for a generation. Builds with a local model leave

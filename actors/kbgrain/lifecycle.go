@@ -90,20 +90,14 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w := g.ensureWork()
 	w.index.ApplyCommits(done)
 	w.quota.releaseFreed(done)
-	w.rebuilder.trackCommits(done) // first, because the collector drops the wake-up row if no work is pending
+	w.rebuilder.trackCommits(done)
 	for _, wr := range done {
-		var bulk kb.Garbage // of events that change many documents
 		for _, e := range wr.Effects {
-			if e.DocumentID() != "" && kb.AffectsManyDocuments(e.Event) {
-				garbage := kb.GarbageBetween(e.Before, e.After)
-				bulk.Attempts, bulk.Blobs = append(bulk.Attempts, garbage.Attempts...), append(bulk.Blobs, garbage.Blobs...)
-			} else {
-				w.index.DropStaleOverlays(e.Event)
-				w.runner.applyEvent(ctx, e.Event, laneOf(wr))
-				g.applyEffect(ctx, e)
-			}
+			w.index.DropStaleOverlays(e.Event)
+			w.runner.applyEvent(ctx, e.Event, laneOf(wr))
+			g.applyEffect(ctx, e)
 		}
-		w.collector.settle(wr, bulk)
+		w.collector.settle(wr)
 		if wr.InitialLoad > 0 && g.cfg.OnInitialLoad != nil {
 			g.cfg.OnInitialLoad(wr.InitialLoad)
 		}
@@ -196,7 +190,7 @@ func (g *kbGrain) startDue(ctx actor.Context) {
 		return
 	}
 	defer w.rebuilder.publish()
-	if w.collector.isSweeping() || !g.isOpen() {
+	if !g.isOpen() {
 		return
 	}
 	w.rebuilder.collectUnusedVectors()

@@ -123,6 +123,9 @@ func freedBy(w *grain.Write) int64 {
 		if e.After != nil {
 			n -= e.After.Stored()
 		}
+		if e.Bulk != nil {
+			n += e.Bulk.FreedBytes
+		}
 	}
 	return max(0, n)
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
+	"slices"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -27,23 +27,23 @@ type rebuilder struct {
 	settings  *tenantSettings
 	index     *kbindex.Manager
 	collector *collector
+	switcher  *switcher
 
-	plan       *buildPlan // nil until needed; see ensurePlan
-	collecting string     // model whose vectors are being deleted
-	published  bool       // the node's buildBoard has an entry for this knowledge base
+	plan       buildPlan
+	collecting string // model whose vectors are being deleted
+	published  bool   // the node's buildBoard has an entry for this knowledge base
 }
 
-// buildPlan lists the documents that generations lack.
+// buildPlan is the progress of the builds. It lists no documents, because the state shows which need a build.
 type buildPlan struct {
-	serving    ingest.BuildQueue            // documents that only keyword search finds
-	interim    ingest.BuildQueue            // documents with vectors of the interim model
-	next       ingest.BuildQueue            // documents that the next generation lacks
-	runs       map[string]*ingest.Build     // by document id
-	rechunked  map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
-	retryAt    time.Time                    // when building continues after a failure
-	failures   int                          // consecutive
-	waitReason string                       // of the last failure
-	speed      ingest.Speed                 // of replacing interim vectors
+	generations [2]int64                     // ids of the serving and the next generation, as committed; zero until a build is wanted
+	lastStarted [buildKinds]int64            // CreatedSeq, after which the search for the next document begins
+	runs        map[string]*ingest.Build     // by document id
+	rechunked   map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
+	retryAt     time.Time                    // when building continues after a failure
+	failures    int                          // consecutive
+	waitReason  string                       // of the last failure
+	speed       ingest.Speed                 // of replacing interim vectors
 }
 
 // builtMsg carries the result of a build to the mailbox.
@@ -52,94 +52,48 @@ type builtMsg struct {
 	owner *rebuilder
 }
 
-// ensurePlan returns the plan.
-func (r *rebuilder) ensurePlan() *buildPlan {
-	if r.plan == nil {
-		r.plan = &buildPlan{runs: make(map[string]*ingest.Build), rechunked: make(map[string]*ingest.Rechunked)}
-		r.enqueueAll()
+func (r *rebuilder) generationIDs() (ids [2]int64) {
+	if ids[0] = r.kb.Generations.Serving().ID; r.kb.Generations.Building() != nil {
+		ids[1] = r.kb.Generations.Building().ID
 	}
-	return r.plan
+	return ids
 }
 
-func (r *rebuilder) enqueueAll() {
-	model, vectors, building := r.cfg.Models.Of(r.kb), r.kb.Generations.Serving().Vectors, r.kb.Generations.Building() != nil
-	for d := range r.kb.Documents.Where(func(d *kb.Document) bool { return d.HasStaleVectors(model.Name(), vectors) || building && d.Unbuilt() }) {
-		r.enqueue(strings.Clone(d.ID), d)
-	}
-}
-
-// enqueue puts a document into the queues that its state calls for. d is nil for a deleted document.
-func (r *rebuilder) enqueue(id string, d *kb.Document) {
-	b := r.plan
-	if b.runs[id] != nil {
-		return // finish queues it again if necessary
-	}
-	b.dequeue(id)
-	switch model := r.cfg.Models.Of(r.kb); {
-	case model.IsInterim(d):
-		b.interim.Add(id, d.Live.Chunks)
-	case d.HasStaleVectors(model.Name(), r.kb.Generations.Serving().Vectors):
-		b.serving.Add(id, d.Live.Chunks)
-	}
-	if r.kb.Generations.Building() != nil && d.Unbuilt() {
-		b.next.Add(id, d.Live.Chunks)
-	}
-}
-
-func (b *buildPlan) dequeue(id string) {
-	b.serving.Remove(id)
-	b.interim.Remove(id)
-	b.next.Remove(id)
-}
-
-// replan rebuilds the queues after the set of generations has changed, and cancels obsolete builds.
+// replan cancels obsolete builds after a change of the set of generations was committed.
 func (r *rebuilder) replan() {
-	b := r.plan
-	if b == nil {
-		return
-	}
-	next := r.kb.Generations.Building()
+	b := &r.plan
+	b.generations = r.generationIDs()
 	for _, run := range b.runs {
-		if run.Generation.ID != r.kb.Generations.Serving().ID && (next == nil || next.ID != run.Generation.ID) {
+		if !slices.Contains(b.generations[:], run.Generation.ID) {
 			run.Cancel()
 		}
 	}
 	for id, chunks := range b.rechunked {
-		if next == nil || next.ID != chunks.Generation {
-			delete(b.rechunked, id)
-			r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
+		if chunks.Generation != b.generations[1] {
+			r.discardRechunked(id, chunks)
 		}
 	}
-	b.serving, b.interim, b.next, b.retryAt, b.failures, b.waitReason = ingest.BuildQueue{}, ingest.BuildQueue{}, ingest.BuildQueue{}, time.Time{}, 0, ""
-	r.enqueueAll()
+	b.lastStarted, b.retryAt, b.failures, b.waitReason = [buildKinds]int64{}, time.Time{}, 0, ""
 }
 
-// trackCommits updates the plan for committed writes. Events that change many documents lead to replan instead.
+func (r *rebuilder) discardRechunked(id string, chunks *ingest.Rechunked) {
+	delete(r.plan.rechunked, id)
+	r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
+}
+
+// trackCommits cancels the builds of documents that have changed.
 func (r *rebuilder) trackCommits(done []*grain.Write) {
 	for _, wr := range done {
 		for _, e := range wr.Effects {
-			if !kb.AffectsManyDocuments(e.Event) {
-				r.trackDocument(e)
+			id := e.DocumentID()
+			if run := r.plan.runs[id]; run != nil && !run.Matches(r.kb.Document(id)) {
+				run.Cancel()
+			}
+			if chunks := r.plan.rechunked[id]; chunks != nil && !r.kb.Document(id).UsesAttempt(chunks.From) {
+				r.discardRechunked(id, chunks)
 			}
 		}
 	}
-}
-
-// trackDocument updates the plan for a committed change of a document.
-func (r *rebuilder) trackDocument(e grain.Effect) {
-	id := e.DocumentID()
-	if id == "" || r.plan == nil {
-		return
-	}
-	b := r.plan
-	if run := b.runs[id]; run != nil && !run.Matches(e.After) {
-		run.Cancel()
-	}
-	if chunks := b.rechunked[id]; chunks != nil && (!e.After.UsesAttempt(chunks.From) || r.kb.Generations.Building() == nil || r.kb.Generations.Building().ID != chunks.Generation) {
-		delete(b.rechunked, id)
-		r.collector.collect(kb.Garbage{Attempts: []string{chunks.Attempt}})
-	}
-	r.enqueue(id, e.After)
 }
 
 // hasGenerationWork reports whether the state alone shows pending work: unused vectors to delete, or a
@@ -151,15 +105,19 @@ func hasGenerationWork(k *kb.KB) bool {
 
 // hasPendingWork reports whether there is work that proceeds without a request.
 func (r *rebuilder) hasPendingWork() bool {
-	b, next := r.plan, r.kb.Generations.Building()
-	return hasGenerationWork(r.kb) || r.hasUncommittedInterim() ||
-		b != nil && (len(b.runs)+b.serving.Len()+b.interim.Len() > 0 || next != nil && !next.Paused && b.next.Len() > 0)
+	return hasGenerationWork(r.kb) || len(r.plan.runs) > 0 || r.hasUnbuilt()
+}
+
+// hasUnbuilt reports whether documents need a build that is not paused.
+func (r *rebuilder) hasUnbuilt() bool {
+	c := r.countUnbuilt()
+	return c.stale() > 0 || c.next > 0 && !r.kb.Generations.Building().Paused
 }
 
 // hasQueued reports whether advance may have something to do.
 func (r *rebuilder) hasQueued() bool {
-	b, next := r.ensurePlan(), r.kb.Generations.Building()
-	return b.serving.Len()+b.interim.Len() > 0 || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
+	next := r.kb.Generations.Building()
+	return r.hasUnbuilt() || next != nil && !next.Paused || r.targetModel(r.kb.Config()) != r.recordedModel()
 }
 
 // advance begins, builds and promotes generations as far as possible. It returns how many documents wait for a permit.
@@ -172,55 +130,63 @@ func (r *rebuilder) advance() (waiting int) {
 
 // startBuilds starts builds while there are permits, and returns how many documents wait for one.
 func (r *rebuilder) startBuilds() (waiting int) {
-	b, now := r.ensurePlan(), r.cfg.Now()
+	b, now := &r.plan, r.cfg.Now()
+	if b.runs == nil {
+		b.runs, b.rechunked = make(map[string]*ingest.Build), make(map[string]*ingest.Rechunked)
+	}
+	if r.AllCommitted() {
+		b.generations = r.generationIDs()
+	}
 	switch {
+	case b.generations != r.generationIDs(): // a build would write data of a generation that may never exist
+		return 0
 	case b.retryAt.After(now):
 		r.tasks.wakeAt(b.retryAt)
 		return 0
 	case !r.cfg.Upgraded():
-		if b.serving.Len() > 0 {
+		if r.countUnbuilt().keywordOnly > 0 {
 			r.tasks.wakeAt(now.Add(upgradePoll))
 		}
 		return 0
 	}
 	for {
-		gen, queue := r.nextQueue()
-		if queue == nil {
+		gen, kind, waiting := r.mostUrgent()
+		if waiting == 0 {
 			return 0
 		}
-		id, _ := queue.Peek()
 		ctx, cancel := context.WithCancel(r.tasks.context())
 		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.PendingReindex, r.settings.maxRuns(), cancel)
 		if permit == nil {
 			cancel()
-			return queue.Len()
+			return waiting
 		}
-		b.dequeue(id)
-		run := &ingest.Build{Job: r.newJob(r.kb.Document(id), gen, permit), Generation: gen, Serving: queue != &b.next,
-			ReplacesInterim: queue == &b.interim, NewAttempt: ids.NewAttempt(r.scope()), Cancel: cancel}
+		d := r.nextWaiting(kind)
+		run := &ingest.Build{Job: r.newJob(d, gen, permit), Generation: gen, Serving: kind != buildNext,
+			ReplacesInterim: kind == buildInterim, NewAttempt: ids.NewAttempt(r.scope()), Cancel: cancel}
 		if !run.Serving {
-			run.Rechunked = b.rechunked[id]
+			run.Rechunked = b.rechunked[d.ID]
 		}
 		if run.ReplacesInterim {
 			run.Speed = &b.speed
 		}
-		b.runs[id] = run
+		b.runs[d.ID] = run
 		r.launch(ctx, run)
 	}
 }
 
-// nextQueue returns the most urgent queue that a build can start from, or nil.
-func (r *rebuilder) nextQueue() (kb.Generation, *ingest.BuildQueue) {
-	b, serving, next := r.plan, r.kb.Generations.Serving(), r.kb.Generations.Building()
-	switch {
-	case b.serving.Len() > 0 && r.mayBuild(serving):
-		return serving, &b.serving
-	case b.interim.Len() > 0 && r.mayBuild(serving) && r.hasSpareCapacity(serving):
-		return serving, &b.interim
-	case next != nil && !next.Paused && b.next.Len() > 0 && r.mayBuild(*next) && r.hasSpareCapacity(*next):
-		return *next, &b.next
+// mostUrgent returns the first kind of build that can start, and how many documents wait for it.
+func (r *rebuilder) mostUrgent() (gen kb.Generation, kind buildKind, waiting int) {
+	c, serving, next := r.countUnbuilt(), r.kb.Generations.Serving(), r.kb.Generations.Building()
+	if n := r.countWaiting(buildKeywordOnly, c.keywordOnly); n > 0 && r.mayBuild(serving) {
+		return serving, buildKeywordOnly, n
 	}
-	return serving, nil
+	if n := r.countWaiting(buildInterim, c.interim); n > 0 && r.mayBuild(serving) && r.hasSpareCapacity(serving) {
+		return serving, buildInterim, n
+	}
+	if n := r.countWaiting(buildNext, c.next); n > 0 && !next.Paused && r.mayBuild(*next) && r.hasSpareCapacity(*next) {
+		return *next, buildNext, n
+	}
+	return gen, kind, 0
 }
 
 // mayBuild reports whether documents can be built for a generation now.
@@ -275,13 +241,11 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 
 // finish records the result of a build.
 func (r *rebuilder) finish(m *builtMsg) {
-	b, id := r.plan, m.Build.Doc.ID
+	b, id := &r.plan, m.Build.Doc.ID
 	delete(b.runs, id)
 	var events []kb.Event
 	if m.Err == nil {
-		if events, m.Err = r.kb.Generations.DocumentIsBuilt(m.Event); m.Err != nil {
-			r.enqueue(id, r.kb.Document(id))
-		}
+		events, m.Err = r.kb.Generations.DocumentIsBuilt(m.Event)
 	}
 	current := m.Build.Matches(r.kb.Document(id)) && (m.Build.Serving || r.kb.Generations.Building() != nil && r.kb.Generations.Building().ID == m.Build.Generation.ID)
 	switch {
@@ -295,20 +259,18 @@ func (r *rebuilder) finish(m *builtMsg) {
 		}
 		r.host.record(events, nil)
 	case m.Rechunked != nil && !current:
-		delete(b.rechunked, id)
-		r.collector.collect(kb.Garbage{Attempts: []string{m.Rechunked.Attempt}})
+		r.discardRechunked(id, m.Rechunked)
 	case m.Rechunked != nil:
 		b.rechunked[id] = m.Rechunked
 	}
 	if m.Err != nil {
-		r.scheduleRetry(m, current)
+		r.backOff(m, current)
 	}
 }
 
-// scheduleRetry queues a document again after a failed build. A real failure also backs off all building.
-func (r *rebuilder) scheduleRetry(m *builtMsg, current bool) {
-	b, id := r.plan, m.Build.Doc.ID
-	r.enqueue(id, r.kb.Document(id))
+// backOff delays all building after a build has failed, unless it was only obsolete or interrupted.
+func (r *rebuilder) backOff(m *builtMsg, current bool) {
+	b, id := &r.plan, m.Build.Doc.ID
 	switch {
 	case errors.Is(m.Err, journal.ErrFenced):
 		r.Tell(&grain.FenceLost{Fence: r.Fence()})
@@ -323,9 +285,6 @@ func (r *rebuilder) scheduleRetry(m *builtMsg, current bool) {
 
 // uncommittedAttempts returns the attempts that builds are writing, which the journal does not know yet.
 func (r *rebuilder) uncommittedAttempts() (ids []string) {
-	if r.plan == nil {
-		return nil
-	}
 	for _, run := range r.plan.runs {
 		ids = append(ids, run.NewAttempt)
 	}
@@ -337,10 +296,8 @@ func (r *rebuilder) uncommittedAttempts() (ids []string) {
 
 // cancelAll cancels the running builds. Their documents stay unbuilt, so they are built again later.
 func (r *rebuilder) cancelAll() {
-	if r.plan != nil {
-		for _, run := range r.plan.runs {
-			run.Cancel()
-		}
+	for _, run := range r.plan.runs {
+		run.Cancel()
 	}
 }
 
@@ -357,26 +314,20 @@ func (r *rebuilder) setPublished(b *granaryv1.GenerationBuild) {
 	r.cfg.counts.builds.set(r, b)
 }
 
-// currentBuild describes the build in progress, or returns nil. It runs after every commit, so it reads the
-// queues and does not scan the documents.
+// currentBuild describes the build in progress, or returns nil.
 func (r *rebuilder) currentBuild() *granaryv1.GenerationBuild {
-	b := r.plan
-	if b == nil || !r.CanDecide() || r.kb.Exists() != nil {
+	if !r.CanDecide() || r.kb.Exists() != nil {
 		return nil
 	}
-	gen, state, remaining := r.kb.Generations.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, r.keywordOnlyCount()+r.interimCount()
+	unbuilt := r.countUnbuilt()
+	gen, state, remaining := r.kb.Generations.Serving(), granaryv1.GenerationState_GENERATION_STATE_SERVING, unbuilt.stale()
 	if next := r.kb.Generations.Building(); next != nil {
-		remaining = b.next.Len()
-		for id := range b.runs {
-			if r.kb.Document(id).Unbuilt() {
-				remaining++
-			}
-		}
+		remaining = unbuilt.next
 		gen, state = *next, buildState(next, remaining == 0)
 	} else if remaining == 0 {
 		return nil
 	}
 	return &granaryv1.GenerationBuild{Tenant: "tenants/" + r.ID().Tenant, KnowledgeBase: wire.KBName(r.ID().ID), Number: gen.ID, State: state,
 		Model: cmp.Or(gen.Model, r.servingModel()), DocumentCount: int64(r.kb.Documents.Len()), RemainingCount: int64(remaining),
-		BeginTime: wire.Timestamp(gen.Begun), WaitReason: r.waitReason(gen), InterimCount: int64(r.interimCount())}
+		BeginTime: wire.Timestamp(gen.Begun), WaitReason: r.waitReason(gen), InterimCount: int64(unbuilt.interim)}
 }

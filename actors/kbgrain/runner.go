@@ -75,10 +75,11 @@ func (r *runner) resume() {
 	r.countQueue()
 	var paused []kb.Event
 	for d := range r.kb.Documents.Where(func(d *kb.Document) bool { return d.State.Pending() }) {
-		r.enqueue(d.ID, ingest.LaneBulk)
 		if d.Running && r.cfg.Pipeline.Runs.WasInterrupted(d.Attempt) {
-			// The run ended with its activation, not with the process, so it does not count as a crash.
+			// The run ended with its activation, not with the process, so it does not count as a crash. The commit queues it.
 			paused = append(paused, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
+		} else {
+			r.enqueue(d.ID, ingest.LaneBulk)
 		}
 	}
 	r.host.record(paused, nil)

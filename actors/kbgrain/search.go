@@ -172,8 +172,8 @@ func (s *searchCall) awaitCreation() bool {
 
 // awaitExpiry waits until expired documents have left the index, so that they do not displace other results.
 func (s *searchCall) awaitExpiry() bool {
-	if w := s.g.work; !s.stale && w != nil && w.expiring > 0 && !s.g.AllCommitted() {
-		return s.restartAfterCommit()
+	if w := s.g.work; !s.stale && w != nil && w.expiring && !s.g.AllCommitted() {
+		return !grain.ReplyIfExpired(s.call) && s.restartAfterCommit()
 	}
 	return true
 }

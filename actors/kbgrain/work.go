@@ -24,6 +24,7 @@ type kbWork struct {
 	runner    runner
 	progress  progressTracker
 	rebuilder rebuilder
+	switcher  switcher
 	collector collector
 	eraser    eraser
 	exports   exports
@@ -42,7 +43,7 @@ type kbWork struct {
 	deferred       map[*deferredReply]struct{} // replies to committed writes that wait for a follow-up step
 	deletedFiles   map[string]bool             // tenant files deleted since this kbWork was created
 	lastImport     time.Time                   // when the import last made progress
-	expiring       int                         // uncommitted decisions that expire documents
+	expiring       bool                        // a decision that expires documents is not committed yet
 	drainGrace     *time.Timer                 // until it fires, a drain waits for background tasks
 	savingSearches bool                        // a drain waits for the search log
 }
@@ -81,7 +82,8 @@ func newWork(g *kbGrain) *kbWork {
 	w.runner = runner{part: p, host: g, settings: &w.settings, index: w.index, quota: &w.quota, collector: &w.collector,
 		progress: &w.progress, watchers: &w.watchers}
 	w.runner.batches = batcher{runner: &w.runner, rejected: make(map[string]bool)}
-	w.rebuilder = rebuilder{part: p, host: g, settings: &w.settings, index: w.index, collector: &w.collector}
+	w.rebuilder = rebuilder{part: p, host: g, settings: &w.settings, index: w.index, collector: &w.collector, switcher: &w.switcher}
+	w.switcher = switcher{part: p, host: g}
 	w.collector = collector{part: p, host: g, state: &g.sweep, exports: &w.exports, rebuilder: &w.rebuilder, eraser: &w.eraser}
 	w.eraser = eraser{part: p, host: g, index: w.index, collector: &w.collector, quota: &w.quota, registrar: &w.registrar,
 		searchLog: &w.searchLog, notifier: &w.notifier}
@@ -106,6 +108,7 @@ func (w *kbWork) failWaiting(err error) {
 	w.index.CancelPrepare(err)
 	w.revisions.failAll(err)
 	w.lookups.failAll(err)
+	w.switcher.notifyAll(err)
 	w.settings.notifyAll(err)
 	w.quota.failAll(err)
 }

@@ -80,7 +80,9 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 			}
 		})
 	case err == nil && (len(d.events) > 0 || d.record) && !isValidateOnly(m):
-		g.commitDecision(c, m, d)
+		if !g.work.switcher.mustWait(d.events, grain.OrReply(c, func() { g.decideAndReply(c, m, decide, false) })) {
+			g.commitDecision(c, m, d)
+		}
 	case !verified && g.AllCommitted() && !g.HasReadLease():
 		g.WithReadLease(grain.OrReply(c, func() { g.decideAndReply(c, m, decide, true) }))
 	case err != nil:
@@ -146,7 +148,7 @@ func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Wri
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
 	policy, docs := g.kb.Access.Policy(), g.kb.Documents.View()
-	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured}, from, g.kb.WithMembers(events))
+	wr, err := g.Enqueue(kbState{KB: g.kb, capture: &w.captured, prepared: w.switcher.prepared}, from, g.kb.WithMembers(events))
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ func (c contents) remove(id string) bool {
 // selection is the documents that an index should have: the searchable ones of a view.
 type selection struct {
 	view kb.View
-	// rewrite returns a document as it is in the index's generation; nil if that is the serving one.
+	// rewrite returns a document as it is in the index's generation or revision. It is nil for the serving index.
 	rewrite func(*kb.Document) *kb.Document
 	// partial means that the index keeps the documents that it has besides these.
 	partial bool
@@ -44,14 +44,17 @@ type selection struct {
 
 // selected returns a document of the view as the index should have it, or nil.
 func (s selection) selected(d *kb.Document) *kb.Document {
-	switch {
-	case !retrieval.IsSearchable(d):
+	if d != nil && s.rewrite != nil {
+		d = s.rewrite(d)
+	}
+	if !retrieval.IsSearchable(d) {
 		return nil
-	case s.rewrite != nil:
-		return s.rewrite(d)
 	}
 	return d
 }
+
+// get returns a selected document, or nil.
+func (s selection) get(id string) *kb.Document { return s.selected(s.view.Get(id)) }
 
 // of visits those of some documents that are selected.
 func (s selection) of(docs iter.Seq[*kb.Document]) iter.Seq[*kb.Document] {

@@ -3,7 +3,6 @@ package kbindex
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -99,33 +98,22 @@ func (m *Manager) ensureOverlay(key overlayKey, gen kb.Generation) (*overlayInde
 
 // loadOverlay starts loading the next view of an overlay index. It reads only what the last view lacks.
 func (m *Manager) loadOverlay(o *overlayIndex, gen kb.Generation) {
-	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Serving: &m.serving.Index,
-		Revision: o.key.revision, Searches: &o.searches, Docs: make(map[string]*kb.Document), Done: make(chan struct{})}}
-	l := m.newLoader(o.ix.model, selection{})
+	l, revision := m.newLoader(o.ix.model, selection{}), o.key.revision
 	if o.key.generation != 0 {
-		all := m.documentsIn(gen)
-		for d := range all.of(all.view.All) {
-			v.Docs[d.ID] = d
-		}
-		l.externalVectors = o.ix.Vectors != ""
+		l.wanted, l.externalVectors = m.documentsIn(gen), o.ix.Vectors != ""
 	} else {
-		l.revision = uint64(o.key.revision)
-		for d := range m.Documents().ChangedAfter(o.key.revision).All {
-			if d.Shown > o.key.revision {
-				v.Hidden = append(v.Hidden, d.ID)
-				if past := d.AsOf(o.key.revision); retrieval.IsSearchable(past) {
-					v.Docs[d.ID] = past
-				}
+		l.revision = uint64(revision)
+		l.wanted = selection{view: m.Documents().ShownAfter(revision), rewrite: func(d *kb.Document) *kb.Document {
+			if d.Shown <= revision {
+				return nil
 			}
-		}
+			return d.AsOf(revision)
+		}}
 	}
+	v := &overlayView{of: o, base: m.serving.engine.View(), Overlay: retrieval.Overlay{Index: &o.ix.Index, Serving: &m.serving.Index,
+		Revision: revision, Searches: &o.searches, Document: l.wanted.get, Done: make(chan struct{})}}
 	if l.model.Rescorer != nil && o.ix.Vectors == "" {
 		l.rescored = v.base
-	}
-	for _, d := range v.Docs {
-		if d.Live.Embedded && !HasVectors(d, o.ix.model) {
-			v.KeywordOnly = append(v.KeywordOnly, d)
-		}
 	}
 	go v.load(l, o.last)
 	o.last = v
@@ -141,7 +129,7 @@ func (v *overlayView) load(l *loader, previous *overlayView) {
 			return
 		}
 	}
-	l.engine, l.loaded, l.wanted.view = o.ix.engine, o.ix.loaded, kb.ViewOf(maps.Values(v.Docs))
+	l.engine, l.loaded = o.ix.engine, o.ix.loaded
 	err := l.run(o.ctx)
 	o.ix.engine, o.ix.loaded = l.engine, l.loaded
 	if err != nil || len(l.corrupt) > 0 {
@@ -151,9 +139,18 @@ func (v *overlayView) load(l *loader, previous *overlayView) {
 		v.Err = unavailableError("the index of that revision or generation")
 		return
 	}
-	v.Own = l.engine.View()
-	if v.Merged = v.Own; o.key.revision != 0 {
-		v.Merged = v.base.Overlay(v.Hidden, v.Own)
+	var hidden []string
+	for d := range l.wanted.view.Scan {
+		if v.Revision != 0 && d.Shown > v.Revision {
+			hidden = append(hidden, d.ID)
+		}
+		if d = l.wanted.selected(d); d != nil && d.Live.Embedded && !HasVectors(d, l.model) {
+			v.KeywordOnly = append(v.KeywordOnly, d.ID)
+		}
+	}
+	v.Own, v.Hidden, v.Documents = l.engine.View(), len(hidden), len(l.loaded)
+	if v.Merged = v.Own; v.Revision != 0 {
+		v.Merged = v.base.Overlay(hidden, v.Own)
 	}
 }
 
@@ -170,10 +167,10 @@ func (m *Manager) dropIfIdle(o *overlayIndex) {
 func (m *Manager) DropStaleOverlays(e kb.Event) {
 	switch e := e.(type) {
 	case *kb.DocumentDeleteRequested:
-		m.dropOverlays(func(o *overlayIndex) bool { return o.last.Docs[e.ID] != nil })
+		m.dropOverlays(func(o *overlayIndex) bool { return o.last.Document(e.ID) != nil })
 	case *kb.DocumentAccessChanged: // only the overlay knows the rule of a document whose newest version has no text
 		if !retrieval.IsSearchable(m.host.State().Document(e.ID)) {
-			m.dropOverlays(func(o *overlayIndex) bool { return o.last.Docs[e.ID] != nil })
+			m.dropOverlays(func(o *overlayIndex) bool { return o.last.Document(e.ID) != nil })
 		}
 	case *kb.VersionsExpired:
 		m.dropOverlays(func(o *overlayIndex) bool {

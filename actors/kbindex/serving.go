@@ -154,8 +154,13 @@ func (m *Manager) activate(ix *index, l *loader) {
 func (m *Manager) ApplyCommits(done []*grain.Write) {
 	switch {
 	case m.promoteShadow(done), m.serving == nil:
-	case m.serving.Model != m.servingModel().Name() && switchedGeneration(done) != 0:
-		m.Drop() // no shadow index was prepared for the new generation
+	case switchedGeneration(done) != 0: // no shadow index was prepared for the new generation
+		waiting := m.serving.waiting
+		m.serving.waiting = nil
+		m.Drop()
+		for _, f := range waiting {
+			m.WhenReady(f)
+		}
 	default:
 		m.updateServing(done)
 	}

@@ -32,6 +32,8 @@ type generationIndex struct {
 	ix         *index
 	loading    bool
 	rounds     int
+	revision   int64    // of the documents that the last round has read
+	deleted    []string // ids of the documents that were deleted since
 	waiting    []func(error)
 }
 
@@ -85,6 +87,7 @@ func (m *Manager) loadShadow(s *generationIndex) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.loading, s.ix.cancel = true, cancel
 	l := m.newLoader(m.cfg.Models.Named(s.generation.Model), m.documentsIn(s.generation))
+	s.revision, s.deleted = int64(l.revision), nil
 	l.engine, l.loaded, l.externalVectors, l.onEvict = s.ix.engine, s.ix.loaded, s.ix.Vectors != "", m.requestEviction
 	if ix := m.serving; ix != nil && ix.engine != nil && l.model.Rescorer != nil {
 		l.rescored = ix.engine.View()
@@ -107,16 +110,10 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 		m.core.LoseOwnership(ctx)
 		return
 	}
-	behind, wanted := false, m.documentsIn(s.generation)
-	if len(l.corrupt) == 0 {
-		wanted.view = wanted.view.ChangedAfter(int64(l.revision))
-	}
-	for d := range wanted.of(wanted.view.Scan) {
-		if key := keyOf(d, s.ix.model); !s.ix.loaded.has(d.ID, key) {
-			behind = true
-			if err == nil && l.corrupt[d.ID] == key {
-				err = corruptError(d.ID, key)
-			}
+	wanted := m.documentsIn(s.generation)
+	for id, key := range l.corrupt {
+		if d := wanted.get(id); err == nil && d != nil && keyOf(d, s.ix.model) == key {
+			err = corruptError(id, key)
 		}
 	}
 	if err != nil {
@@ -125,11 +122,21 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 		m.host.WakeAt(m.cfg.Now().Add(shadowRetry))
 		return
 	}
-	if s.rounds++; behind && s.rounds < maxShadowRounds {
+	if s.rounds++; s.rounds < maxShadowRounds && s.isBehind(wanted) {
 		m.loadShadow(s)
 		return
 	}
 	notifyAll(&s.waiting, nil)
+}
+
+// isBehind reports whether the index lacks the content of a document that has changed since the last round.
+func (s *generationIndex) isBehind(wanted selection) bool {
+	for d := range wanted.of(wanted.view.ChangedAfter(s.revision).Scan) {
+		if !s.ix.loaded.has(d.ID, keyOf(d, s.ix.model)) {
+			return true
+		}
+	}
+	return false
 }
 
 // promoteShadow makes the shadow index serve if the commits switch to its generation, and reports whether it
@@ -147,12 +154,11 @@ func (m *Manager) promoteShadow(done []*grain.Write) bool {
 		next.Docs, next.segments, next.chunked, next.chunkedRows = old.Docs, old.segments, old.chunked, old.chunkedRows
 		next.waiting, old.waiting = old.waiting, nil
 	}
-	missing, unwanted := selection{view: m.Documents()}.compare(next.engine, next.loaded, next.model)
-	for d := range missing {
-		next.behind[d.ID] = d
-	}
-	for _, id := range unwanted {
+	for _, id := range s.deleted {
 		next.behind[id] = nil
+	}
+	for d := range m.Documents().ChangedAfter(s.revision).All {
+		next.behind[d.ID] = d
 	}
 	maps.DeleteFunc(next.segments, next.hasSegment)
 	next.ready = m.catchUp(next)
@@ -233,6 +239,9 @@ func (m *Manager) DropEndedGenerations() {
 
 // RemoveFromInactive removes a deleted document from the shadow and standby indexes, which do not follow commits.
 func (m *Manager) RemoveFromInactive(id string) {
+	if m.shadow != nil {
+		m.shadow.deleted = append(m.shadow.deleted, id)
+	}
 	for _, s := range []*generationIndex{m.shadow, m.standby} {
 		if s != nil && s.ix.engine != nil {
 			if err := s.ix.engine.Apply(search.Batch{Revision: s.ix.engine.View().Revision(), Remove: []string{id}}); err != nil {

@@ -57,7 +57,13 @@ func (m *Model) InterimName() string {
 
 // IsInterim reports whether a document has vectors of the interim model. d may be nil.
 func (m *Model) IsInterim(d *kb.Document) bool {
-	return m.Interim != nil && d.HasStaleVectors(m.Name(), "") && d.Live.Model == m.Interim.Name()
+	kind, ok := d.VectorKind()
+	return ok && m.IsInterimKind(kind)
+}
+
+// IsInterimKind is [Model.IsInterim] for a kind of vectors.
+func (m *Model) IsInterimKind(v kb.VectorKind) bool {
+	return m.Interim != nil && v.IsStale(m.Name(), "") && v.Model == m.Interim.Name()
 }
 
 // Name returns the name under which the model's vectors are stored.

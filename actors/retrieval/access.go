@@ -91,7 +91,7 @@ func (q *Query) rules() func(id string) (rule *kb.AccessRule, known bool) {
 	}
 	current := q.overlay.Serving.rules()
 	return func(id string) (*kb.AccessRule, bool) {
-		if was := q.overlay.Docs[id]; was != nil {
+		if was := q.overlay.Document(id); was != nil {
 			return q.ruleInOverlay(was), true
 		}
 		return current(id)
@@ -115,8 +115,8 @@ func (q *Query) isVisible(d *kb.Document) bool {
 
 // keywordOnlyInOverlay counts the visible documents of an overlay that were embedded by another model.
 func (q *Query) keywordOnlyInOverlay() (n int) {
-	for _, d := range q.overlay.KeywordOnly {
-		if q.isVisible(d) {
+	for _, id := range q.overlay.KeywordOnly {
+		if q.access.Reader == nil || q.isVisible(q.overlay.Document(id)) {
 			n++
 		}
 	}

@@ -91,15 +91,17 @@ func (ix *Index) Supersede(next *Index, engine *search.Index) {
 
 // Overlay is a past revision or another generation, laid over one view of the serving index.
 type Overlay struct {
-	Index       *Index                  // index of the documents that differ from the serving index
-	Serving     *Index                  // the serving index
-	Revision    int64                   // 0: a generation is searched
-	Searches    *atomic.Int32           // searches in progress on Index
-	Hidden      []string                // documents of the serving index that are masked
-	Docs        map[string]*kb.Document // documents that replace them
-	KeywordOnly []*kb.Document          // those of Docs that were embedded by another model
+	Index    *Index        // index of the documents that differ from the serving index
+	Serving  *Index        // the serving index
+	Revision int64         // 0: a generation is searched
+	Searches *atomic.Int32 // searches in progress on Index
+	// Document returns a document of Index, or nil.
+	Document func(id string) *kb.Document
 
 	Done        chan struct{} // closed when the fields below are set
-	Own, Merged *search.View  // views of Docs alone, and of Docs merged with the serving index
+	Hidden      int           // documents of the serving index that are masked
+	Documents   int           // in Index
+	KeywordOnly []string      // ids of those that were embedded by another model
+	Own, Merged *search.View  // views of Index alone, and merged with the serving index
 	Err         error
 }

@@ -19,7 +19,7 @@ func (q *Query) useOverlay(v *Overlay) {
 	q.wholeView = func() *search.View { return v.Merged }
 	q.isDropped = func() bool { return outdated || ix.Dropped.Load() }
 	q.docs = func(id string) *kb.Document {
-		if was := v.Docs[id]; was != nil {
+		if was := v.Document(id); was != nil {
 			return was
 		}
 		// The overlay shares this document with the serving index, where it may have changed since.
@@ -31,9 +31,6 @@ func (q *Query) useOverlay(v *Overlay) {
 	if v.Revision != 0 {
 		q.pending = nil
 	}
-	if n := q.keywordOnlyInOverlay(); n > 0 && q.config.Mode != settings.ModeKeyword {
-		q.message = fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them", n)
-	}
 }
 
 // awaitOverlay waits until the overlay is loaded.
@@ -41,9 +38,12 @@ func (q *Query) awaitOverlay(ctx context.Context) error {
 	start := time.Now()
 	select {
 	case <-q.overlay.Done:
-		q.recordStep("history", time.Since(start), fmt.Sprintf("%d documents of the present left out, %d read beside it", len(q.overlay.Hidden), len(q.overlay.Docs)))
+		q.recordStep("history", time.Since(start), fmt.Sprintf("%d documents of the present left out, %d read beside it", q.overlay.Hidden, q.overlay.Documents))
 		if q.overlay.Err == nil && q.overlay.Own.Err() != nil {
 			q.index.Dropped.Store(true) // its vectors are unreadable on disk: the next attempt reloads them
+		}
+		if n := q.keywordOnlyInOverlay(); n > 0 && q.config.Mode != settings.ModeKeyword {
+			q.message = fmt.Sprintf("%d documents were embedded by another model; only keyword search finds them", n)
 		}
 		return q.overlay.Err
 	case <-ctx.Done():
@@ -55,7 +55,7 @@ func (q *Query) awaitOverlay(ctx context.Context) error {
 // That store does not keep them, because they would crowd out current versions in every search.
 func (q *Query) withPreviousVersions(external search.ExternalVectorSearch) search.ExternalVectorSearch {
 	v := q.overlay
-	if external == nil || v == nil || v.Revision == 0 || len(v.Docs) == 0 {
+	if external == nil || v == nil || v.Revision == 0 || v.Documents == 0 {
 		return external
 	}
 	return func(ctx context.Context, ask search.ExternalRequest) (search.ExternalResponse, error) {
@@ -65,7 +65,7 @@ func (q *Query) withPreviousVersions(external search.ExternalVectorSearch) searc
 		}
 		// Request the maximum, so that keyword hits get a cosine too.
 		own, err := q.restrict(v.Own, new(search.AccessCache)).Search(ctx, search.Query{Mode: search.ModeVector, Vectors: ask.Vectors, Filter: q.filter, TopN: search.MaxTopN})
-		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool { return v.Docs[n.DocumentID] != nil })
+		out.Near = slices.DeleteFunc(out.Near, func(n search.ExternalMatch) bool { return v.Document(n.DocumentID) != nil })
 		for _, h := range own.Hits {
 			out.Near = append(out.Near, search.ExternalMatch{ChunkRef: search.ChunkRef{DocumentID: h.DocumentID, Attempt: h.Attempt, Ordinal: h.Ordinal},
 				Space: h.Parts.Space, Cosine: float32(h.Parts.Cosine)})

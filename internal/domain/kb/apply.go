@@ -258,11 +258,18 @@ func (k *KB) put(old, now *Document) {
 	k.Access.account(old, now)
 }
 
-// replaceAll replaces each document that is not being deleted with the result of rewrite, which is idempotent.
-func (k *KB) replaceAll(rewrite func(*Document) *Document, replaced func(old, now *Document)) {
-	for old := range k.Documents.Where(func(d *Document) bool { return d.State != StateDeleting && rewrite(d) != d }) {
-		now := rewrite(old)
-		k.put(old, now)
-		replaced(old, now)
+// applyVersionsExpired visits only the documents that have previous versions.
+func (k *KB) applyVersionsExpired(at time.Time, bulk *BulkChange) {
+	var garbage Garbage
+	expire, stored := k.Versions.applyExpired(at), k.StoredBytes()
+	for old := range k.Documents.Where(func(d *Document) bool { return d.State != StateDeleting && d.Past != nil }) {
+		if now := expire(old); now != old {
+			k.put(old, now)
+			left := GarbageBetween(old, now)
+			garbage.Attempts, garbage.Blobs = append(garbage.Attempts, left.Attempts...), append(garbage.Blobs, left.Blobs...)
+		}
+	}
+	if bulk.FreedBytes = stored - k.StoredBytes(); len(garbage.Attempts)+len(garbage.Blobs) > 0 {
+		bulk.Garbage = []Garbage{garbage}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Documents is the part of a [KB] that holds its documents, with their indexes, totals, expiry and processing
@@ -18,12 +19,13 @@ type Documents struct {
 	bytes     int64                     // total source size of the newest versions, excluding tenant files
 	fileBytes int64                     // total size of the tenant files that documents use
 	chunks    int64                     // sum of live chunks
+	vectors   []VectorTotals
 
 	batches    map[string]*batch // nil until a batch is added
 	members    map[string]int32  // number of members by archive; nil while there are none
 	tombstones []tombstone       // recently deleted documents, for pagination; not in snapshots
 	retention  Retention
-	expiring   expiries // documents by expiry time
+	nextExpiry *time.Time // cache of [Documents.NextExpiry]; nil: unknown
 
 	unindexed map[int64]struct{} // see [Documents.Unindexed]
 }
@@ -38,16 +40,14 @@ func (ds *Documents) get(id string) *Document { return ds.table.borrow().Get(id)
 func (ds *Documents) put(old, now *Document) {
 	ds.table.put(old, now, ds.owner.revision+1)
 	if old != nil {
-		g := Group{Sample: old}
-		g.add(old, -1)
-		ds.count(g, old.CreatedSeq)
+		ds.count(groupOf(old).negated(), old.CreatedSeq)
 		ds.countUnindexed(old, -1)
 	}
 	if now != nil {
 		ds.count(groupOf(now), now.CreatedSeq)
 		ds.countUnindexed(now, 1)
 	}
-	ds.schedule(old, now)
+	ds.trackExpiry(old, now)
 }
 
 // count adds a group, which may be negative, to the totals. first is a lower bound of its CreatedSeq.
@@ -64,8 +64,53 @@ func (ds *Documents) count(g Group, first int64) {
 		ds.fileBytes += g.SourceBytes
 	}
 	ds.chunks += g.Chunks
+	ds.countVectors(g)
 	ds.countMember(d, by)
 	ds.countBatch(d, by, first)
+}
+
+// VectorKind is the model and the vector store of a document's vectors.
+type VectorKind struct {
+	Model, Store string
+	Built        bool // the generation that is being built has the document too
+}
+
+// IsStale reports whether the vectors belong to another model or vector store, and must be replaced.
+func (v VectorKind) IsStale(model, store string) bool {
+	return v.Model != "" && v.Model != model || v.Store != store
+}
+
+// VectorKind describes the document's vectors. It reports false if semantic search cannot find the document. It accepts nil.
+func (d *Document) VectorKind() (VectorKind, bool) {
+	if !d.hasVectors() {
+		return VectorKind{}, false
+	}
+	return VectorKind{d.Live.Model, d.Live.Vectors, d.Next != nil}, true
+}
+
+// VectorTotals counts the documents with one kind of vectors.
+type VectorTotals struct {
+	VectorKind
+	Documents int
+	Chunks    int64
+}
+
+// Vectors returns the totals of each kind of vectors. The result is valid until the next event.
+func (ds *Documents) Vectors() []VectorTotals { return ds.vectors }
+
+func (ds *Documents) countVectors(g Group) {
+	kind, ok := g.Sample.VectorKind()
+	if !ok {
+		return
+	}
+	at := slices.IndexFunc(ds.vectors, func(t VectorTotals) bool { return t.VectorKind == kind })
+	if at < 0 {
+		at, ds.vectors = len(ds.vectors), append(ds.vectors, VectorTotals{VectorKind: kind})
+	}
+	t := &ds.vectors[at]
+	if t.Documents, t.Chunks = t.Documents+g.Documents, t.Chunks+g.Chunks; t.Documents == 0 {
+		ds.vectors = slices.Delete(ds.vectors, at, at+1)
+	}
 }
 
 // addTombstone keeps the list position of a document that was erased.

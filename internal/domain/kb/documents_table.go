@@ -38,8 +38,11 @@ type page struct {
 	groups  []group     // of the packed documents
 	records string
 
+	earliest expiryBasis // of all its documents
+	shown    int64       // no later revision has created one of its documents, or changed what searches see of it
+
 	epoch   int64
-	changed int64 // no later revision has changed the page
+	changed int64 // no later revision has changed the page, except by a [generationSwitch]
 	saved   int64 // revision of the first snapshot with this content, or 0; views do not read it
 }
 
@@ -83,11 +86,16 @@ func (t *table) share() View {
 	return t.borrow()
 }
 
-// put replaces old with now at a revision. old is nil for the newest document, and now for one that is removed.
-func (t *table) put(old, now *Document, revision int64) {
+// own makes the list of pages safe to change.
+func (t *table) own() {
 	if !t.owned {
 		t.pages, t.owned = slices.Clone(t.pages), true
 	}
+}
+
+// put replaces old with now at a revision. old is nil for the newest document, and now for one that is removed.
+func (t *table) put(old, now *Document, revision int64) {
+	t.own()
 	seq := cmp.Or(old, now).CreatedSeq
 	at := min(pageAt(t.pages, seq), len(t.pages)-1)
 	if old == nil && (at < 0 || len(t.pages[at].rows) >= pageRows) {
@@ -95,14 +103,18 @@ func (t *table) put(old, now *Document, revision int64) {
 	}
 	p := t.pages[at]
 	if p.epoch != t.epoch {
-		p = &page{rows: slices.Clone(p.rows), open: slices.Clone(p.open), groups: slices.Clone(p.groups), records: p.records, epoch: t.epoch}
+		p = &page{rows: slices.Clone(p.rows), open: slices.Clone(p.open), groups: slices.Clone(p.groups), records: p.records,
+			earliest: p.earliest, shown: p.shown, epoch: t.epoch}
 		t.pages[at] = p
 	}
 	p.changed, t.size = revision, t.size-len(p.rows)
 	p.put(p.rowAt(seq), old, now)
+	if now != nil {
+		p.shown = max(p.shown, now.Shown, seq)
+	}
 	if t.size += len(p.rows); len(p.rows) == 0 {
 		t.pages = slices.Delete(t.pages, at, at+1)
-	} else if t.size >= largeTable && now.isPackable() && p.needsPacking() {
+	} else if p.updateEarliest(basisOf(old), basisOf(now)); t.size >= largeTable && now.isPackable() && p.needsPacking() {
 		p.pack()
 	}
 	t.moveKeys(old, now, seq)

@@ -28,6 +28,8 @@ func ViewOf(docs iter.Seq[*Document]) View {
 	return t.borrow()
 }
 
+func viewOfPages(pages ...*page) View { return View{pages: pages, last: math.MaxInt64} }
+
 // Between returns the documents whose CreatedSeq is from first to last.
 func (v View) Between(first, last int64) View {
 	v.first, v.last = max(v.first, first), min(v.last, last)
@@ -39,6 +41,12 @@ func (v View) Between(first, last int64) View {
 // ChangedAfter returns a view that has at least the documents which changed after a revision.
 func (v View) ChangedAfter(revision int64) View {
 	v.pages = slices.DeleteFunc(slices.Clone(v.pages), func(p *page) bool { return p.changed <= revision })
+	return v
+}
+
+// ShownAfter returns a view that has at least the documents whose [Document.Shown] is after a revision.
+func (v View) ShownAfter(revision int64) View {
+	v.pages = slices.DeleteFunc(slices.Clone(v.pages), func(p *page) bool { return p.shown <= revision })
 	return v
 }
 
@@ -125,6 +133,11 @@ func (g Group) Stored() int64 {
 func groupOf(d *Document) Group {
 	g := Group{Sample: d}
 	g.add(d, 1)
+	return g
+}
+
+func (g Group) negated() Group {
+	g.Documents, g.SourceBytes, g.Chunks = -g.Documents, -g.SourceBytes, -g.Chunks
 	return g
 }
 
@@ -264,10 +277,10 @@ func (c *Cursor) Sample(id string) *Document {
 	}
 }
 
-// mayDifferFrom is [View.ChangedAfter], with the documents whose newest version may not be the searchable one.
+// mayDifferFrom is [View.ShownAfter], with the documents whose newest version may not be the searchable one.
 func (v View) mayDifferFrom(revision int64) View {
 	v.pages = slices.DeleteFunc(slices.Clone(v.pages), func(p *page) bool {
-		return p.changed <= revision && View{pages: []*page{p}}.Count(func(d *Document) bool { return d.State != StateReady }) == 0
+		return p.shown <= revision && viewOfPages(p).Count(func(d *Document) bool { return d.State != StateReady }) == 0
 	})
 	return v
 }

@@ -97,7 +97,8 @@ func (d *Document) Unbuilt() bool { return d.hasVectors() && d.Next == nil }
 // HasStaleVectors reports whether the document's vectors belong to another model or vector store, so that
 // it must be embedded again.
 func (d *Document) HasStaleVectors(model, vectors string) bool {
-	return d.hasVectors() && (d.Live.Model != "" && d.Live.Model != model || d.Live.Vectors != vectors)
+	kind, ok := d.VectorKind()
+	return ok && kind.IsStale(model, vectors)
 }
 
 // UsesAttempt reports whether any generation uses the attempt for the searchable version.
@@ -107,12 +108,9 @@ func (d *Document) UsesAttempt(attempt string) bool {
 
 // Built counts the documents that the generation being built has, and those that it needs.
 func (gs *Generations) Built() (built, all int) {
-	for g := range gs.docs.View().Groups {
-		if d := g.Sample; d.hasVectors() {
-			all += g.Documents
-			if d.Next != nil {
-				built += g.Documents
-			}
+	for _, t := range gs.docs.vectors {
+		if all += t.Documents; t.Built {
+			built += t.Documents
 		}
 	}
 	return built, all
@@ -235,13 +233,13 @@ func (gs *Generations) EndFormer(now time.Time) []Event {
 	return nil
 }
 
-// apply folds an event about generations. If rewrite is not nil, it must be applied to all documents.
-func (gs *Generations) apply(at time.Time, e Event) (rewrite func(*Document) *Document, err error) {
+// apply folds an event about generations. The result must be applied to the documents, unless it is zero.
+func (gs *Generations) apply(at time.Time, e Event) (s generationSwitch, err error) {
 	g := &gs.state
 	switch e := e.(type) {
 	case *GenerationBegun:
 		if g.Building != nil || e.ID <= g.Last {
-			return nil, errNoGeneration
+			return s, errNoGeneration
 		}
 		next := e.Generation
 		next.Begun = at
@@ -252,27 +250,27 @@ func (gs *Generations) apply(at time.Time, e Event) (rewrite func(*Document) *Do
 		}
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
 	case *GenerationPaused:
-		return nil, g.pause(e.ID, true)
+		return s, g.pause(e.ID, true)
 	case *GenerationResumed:
-		return nil, g.pause(e.ID, false)
+		return s, g.pause(e.ID, false)
 	case *GenerationPromoted:
 		if g.Building == nil || g.Building.ID != e.ID || g.Former != nil {
-			return nil, errNoGeneration
+			return s, errNoGeneration
 		}
 		former, serving := g.Serving, *g.Building
 		former.Until = e.Until
 		serving.Promoted, serving.Hold, serving.Paused = at, false, false
 		g.Serving, g.Building, g.Former = serving, nil, &former
-		rewrite = (*Document).Promoted
+		s.kind = switchPromote
 	case *GenerationRolledBack:
 		if g.Building != nil || g.Former == nil || g.Former.ID != e.ID {
-			return nil, errNoGeneration
+			return s, errNoGeneration
 		}
 		building, serving := g.Serving, *g.Former
 		building.Hold = true
 		serving.Promoted, serving.Until = at, time.Time{}
 		g.Serving, g.Building, g.Former = serving, &building, nil
-		rewrite = func(d *Document) *Document { return d.RolledBack(building) }
+		s = generationSwitch{switchRollBack, building.Model, building.Vectors}
 	case *GenerationEnded:
 		return gs.applyEnded(at, e)
 	case *StraysCollected:
@@ -280,7 +278,7 @@ func (gs *Generations) apply(at time.Time, e Event) (rewrite func(*Document) *Do
 	case *VectorsCollected:
 		g.Unused = slices.DeleteFunc(slices.Clone(g.Unused), func(m string) bool { return m == e.Model })
 	}
-	return rewrite, nil
+	return s, nil
 }
 
 func (g *generations) pause(id int64, pause bool) error {
@@ -293,17 +291,16 @@ func (g *generations) pause(id int64, pause bool) error {
 	return nil
 }
 
-func (gs *Generations) applyEnded(at time.Time, e *GenerationEnded) (rewrite func(*Document) *Document, err error) {
+func (gs *Generations) applyEnded(at time.Time, e *GenerationEnded) (s generationSwitch, err error) {
 	g := &gs.state
 	var gone Generation
-	var of func(*Document) **Live
 	switch {
 	case g.Building != nil && g.Building.ID == e.ID:
-		gone, g.Building, of = *g.Building, nil, func(d *Document) **Live { return &d.Next }
+		gone, g.Building, s.kind = *g.Building, nil, switchDropNext
 	case g.Former != nil && g.Former.ID == e.ID:
-		gone, g.Former, of = *g.Former, nil, func(d *Document) **Live { return &d.Former }
+		gone, g.Former, s.kind = *g.Former, nil, switchDropFormer
 	default:
-		return nil, fmt.Errorf("generation %d cannot end", e.ID)
+		return s, fmt.Errorf("generation %d cannot end", e.ID)
 	}
 	if e.Declined && gone.Model != g.Serving.Model {
 		g.Declined = gone.Model
@@ -314,58 +311,11 @@ func (gs *Generations) applyEnded(at time.Time, e *GenerationEnded) (rewrite fun
 	if !g.uses(gone.Model) && !slices.Contains(g.Unused, gone.Model) {
 		g.Unused = append(slices.Clone(g.Unused), gone.Model)
 	}
-	return func(d *Document) *Document {
-		if *of(d) == nil {
-			return d
-		}
-		c := d.clone()
-		*of(c) = nil
-		return c
-	}, nil
+	return s, nil
 }
 
 func (g *generations) uses(model string) bool {
 	return model == "" || g.Serving.Model == model || g.Building != nil && g.Building.Model == model || g.Former != nil && g.Former.Model == model
-}
-
-// Promoted returns the document as it is after a promotion. A document that the new generation
-// lacks keeps its content.
-func (d *Document) Promoted() *Document {
-	if !d.hasVectors() {
-		return d
-	}
-	c := d.clone()
-	c.Former, c.Next = d.Live, nil
-	if d.Next != nil {
-		c.Live = d.Next
-	}
-	c.followLive()
-	return c
-}
-
-// RolledBack returns the document as it is after a rollback from newer. A document that the
-// previous generation lacks keeps its content.
-func (d *Document) RolledBack(newer Generation) *Document {
-	if !d.hasVectors() {
-		return d
-	}
-	c := d.clone()
-	c.Former, c.Next = nil, nil
-	if d.Live.Model == newer.Model && d.Live.Vectors == newer.Vectors {
-		c.Next = d.Live
-	}
-	if d.Former != nil {
-		c.Live = d.Former
-	}
-	c.followLive()
-	return c
-}
-
-// followLive copies the searchable content's properties to a ready version.
-func (d *Document) followLive() {
-	if d.State == StateReady || d.State == StateReadyEmpty {
-		d.Attempt, d.Chunked, d.Model, d.Content = d.Live.Attempt, d.Live.Chunks, d.Live.Model, d.Live.Content
-	}
 }
 
 // syncGenerations drops the document's content in other generations when its searchable version changes.

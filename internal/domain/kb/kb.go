@@ -158,11 +158,19 @@ func (k *KB) CreatedSeq(id string) int64 {
 // Apply folds one event into the state. An error means that the journal and
 // this release disagree; the grain must not go on.
 func (k *KB) Apply(seq int64, at time.Time, e Event) error {
-	return k.ApplyToMany(seq, at, e, func(_, _ *Document) {})
+	return k.ApplyToMany(seq, at, e, new(BulkChange))
 }
 
-// ApplyToMany is [KB.Apply], and reports each document that is replaced by an event which [AffectsManyDocuments].
-func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, replaced func(old, now *Document)) error {
+// BulkChange is the input and output of an event that [AffectsManyDocuments].
+type BulkChange struct {
+	Prepared *PreparedSwitch // see [KB.PrepareSwitch]; may be nil
+
+	Garbage    []Garbage // in parts, so that it need not be copied
+	FreedBytes int64     // of [KB.StoredBytes]
+}
+
+// ApplyToMany is [KB.Apply], and reports what an event that [AffectsManyDocuments] leaves behind.
+func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) error {
 	if seq != k.revision+1 {
 		return fmt.Errorf("kb: event %d (%s) after revision %d: the journal has a gap", seq, e.Type(), k.revision)
 	}
@@ -189,7 +197,7 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, replaced func(old, no
 		k.ResetTo(k.revision)
 		k.phase, k.uid, k.firstSeq, k.erasure = PhaseDeleted, uid, first, erasure
 	case *VersionsExpired:
-		k.replaceAll(k.Versions.applyExpired(at), replaced)
+		k.applyVersionsExpired(at, bulk)
 	case *AccessRuleSet:
 		k.Access.applyNamedRule(seq, e.Rule.id(), e.Rule)
 	case *AccessRuleDeleted:
@@ -200,9 +208,9 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, replaced func(old, no
 		k.Connectors.apply(at, e)
 	case *GenerationBegun, *GenerationPaused, *GenerationResumed, *GenerationPromoted, *GenerationRolledBack, *GenerationEnded,
 		*StraysCollected, *VectorsCollected:
-		var rewrite func(*Document) *Document
-		if rewrite, err = k.Generations.apply(at, e); rewrite != nil {
-			k.replaceAll(rewrite, replaced)
+		var s generationSwitch
+		if s, err = k.Generations.apply(at, e); s.kind != switchNone {
+			bulk.Garbage = k.applySwitch(s, bulk.Prepared)
 		}
 	default:
 		k.changed = at

@@ -2,7 +2,6 @@ package kb
 
 import (
 	"cmp"
-	"container/heap"
 	"strings"
 	"time"
 )
@@ -61,19 +60,25 @@ func (r *Retention) set(path string, to Retention) {
 // ExpiryOf returns the earlier of a document's own expiry and the one set by the retention; zero
 // means never.
 func (r Retention) ExpiryOf(d *Document) time.Time {
-	own := d.ExpireAt
-	if r.MaxAge == 0 {
-		return own
+	return r.expiryOf(expiryBasis{true, d.Created, d.VersionAt, d.ExpireAt})
+}
+
+func (r Retention) expiryOf(b expiryBasis) time.Time {
+	switch {
+	case r.MaxAge == 0 || !b.valid:
+		return b.expireAt
+	case r.From == FromLastVersion:
+		return earlierExpiry(b.expireAt, b.versionAt.Add(r.MaxAge))
 	}
-	from := d.Created
-	if r.From == FromLastVersion {
-		from = d.VersionAt
+	return earlierExpiry(b.expireAt, b.created.Add(r.MaxAge))
+}
+
+// earlierExpiry returns the earlier of two times, of which zero means never.
+func earlierExpiry(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
 	}
-	end := from.Add(r.MaxAge)
-	if own.IsZero() || end.Before(own) {
-		return end
-	}
-	return own
+	return a
 }
 
 // ExpiredAt reports whether the document has expired at now.
@@ -87,8 +92,7 @@ func (ds *Documents) Retention() Retention { return ds.retention }
 
 func (ds *Documents) setRetention(r Retention) {
 	if ds.retention != r {
-		ds.retention = r
-		ds.reschedule()
+		ds.retention, ds.nextExpiry = r, nil
 	}
 }
 
@@ -99,98 +103,107 @@ func (ds *Documents) Expired(d *Document, now time.Time) bool {
 
 // NextExpiry returns when the next document expires; zero means never.
 func (ds *Documents) NextExpiry() time.Time {
-	for len(ds.expiring) > 0 {
-		e := ds.expiring[0]
-		if ds.isCurrentExpiry(e) {
-			return e.at
+	if ds.nextExpiry == nil {
+		var next time.Time
+		for _, p := range ds.table.pages {
+			next = earlierExpiry(next, ds.retention.expiryOf(p.earliest))
 		}
-		heap.Pop(&ds.expiring)
+		ds.nextExpiry = new(next)
 	}
-	return time.Time{}
+	return *ds.nextExpiry
 }
 
-// Expire decides the deletion of up to limit expired documents.
-func (ds *Documents) Expire(now time.Time, limit int) []Event {
-	if ds.owner.phase != PhaseActive {
+// HasExpired reports whether any document has expired, and its deletion is not decided yet.
+func (ds *Documents) HasExpired(now time.Time) bool {
+	next := ds.NextExpiry()
+	return ds.owner.phase == PhaseActive && !next.IsZero() && !next.After(now)
+}
+
+// maxExpiryPages limits the pages that one decision reads.
+const maxExpiryPages = 16
+
+// Expire decides the deletion of some expired documents, at most limit. It returns none only if there are none.
+func (ds *Documents) Expire(now time.Time, limit int) (events []Event) {
+	if !ds.HasExpired(now) {
 		return nil
 	}
-	var events []Event
-	var taken []expiry
-	seen := make(map[string]bool) // an expiry that was changed and changed back has two entries
-	for len(events) < limit {
-		at := ds.NextExpiry()
-		if at.IsZero() || at.After(now) {
+	due := make([]*page, 0, maxExpiryPages)
+	for _, p := range ds.table.pages {
+		if at := ds.retention.expiryOf(p.earliest); !at.IsZero() && !at.After(now) && len(due) < maxExpiryPages {
+			due = append(due, p)
+		}
+	}
+	for d := range viewOfPages(due...).Scan {
+		if len(events) == limit {
 			break
 		}
-		e := heap.Pop(&ds.expiring).(expiry)
-		if seen[e.id] {
-			continue
+		if d.State != StateDeleting && ds.retention.ExpiredAt(d, now) {
+			events = append(events, &DocumentDeleteRequested{ID: strings.Clone(d.ID), Expired: true})
 		}
-		seen[e.id], taken = true, append(taken, e)
-		events = append(events, &DocumentDeleteRequested{ID: e.id, Expired: true})
-	}
-	// The documents remain due until the events are applied.
-	for _, e := range taken {
-		heap.Push(&ds.expiring, e)
 	}
 	return events
 }
 
-// expiry is an entry of the expiry heap. Stale entries are dropped when they reach the top.
-type expiry struct {
-	at time.Time
-	id string
-}
-
-// isCurrentExpiry reports whether e still matches its document.
-func (ds *Documents) isCurrentExpiry(e expiry) bool {
-	d := ds.get(e.id)
-	return d != nil && d.State != StateDeleting && ds.retention.ExpiryOf(d).Equal(e.at)
-}
-
-// schedule updates the expiry heap after old changed to now.
-func (ds *Documents) schedule(old, now *Document) {
-	if now == nil || now.State == StateDeleting {
-		return
-	}
-	at := ds.retention.ExpiryOf(now)
-	if at.IsZero() || old != nil && ds.retention.ExpiryOf(old).Equal(at) {
-		return
-	}
-	heap.Push(&ds.expiring, expiry{at, now.ID})
-	if len(ds.expiring) > 2*ds.Len()+64 {
-		ds.reschedule()
+// trackExpiry discards the cached next expiry if the change of old to now affects it.
+func (ds *Documents) trackExpiry(old, now *Document) {
+	was, is := ds.retention.expiryOf(basisOf(old)), ds.retention.expiryOf(basisOf(now))
+	if next := ds.nextExpiry; next != nil && !was.Equal(is) && (was.Equal(*next) && !was.IsZero() || !earlierExpiry(*next, is).Equal(*next)) {
+		ds.nextExpiry = nil
 	}
 }
 
-// reschedule rebuilds the expiry heap after a retention change, or when it has too many stale entries.
-func (ds *Documents) reschedule() {
-	ds.expiring = nil
-	if ds.View().Count(func(d *Document) bool { return !ds.retention.ExpiryOf(d).IsZero() }) == 0 {
+// expiryBasis has the times that a document's expiry is computed from. A page has the earliest of each, and so knows
+// its next expiry under any retention.
+type expiryBasis struct {
+	valid                        bool // false: there is no document, or it is being deleted
+	created, versionAt, expireAt time.Time
+}
+
+func basisOf(d *Document) expiryBasis {
+	if d == nil || d.State == StateDeleting {
+		return expiryBasis{}
+	}
+	return expiryBasis{true, d.Created, d.VersionAt, d.ExpireAt}
+}
+
+// min returns the earlier of each time.
+func (b expiryBasis) min(o expiryBasis) expiryBasis {
+	if !b.valid {
+		return o
+	}
+	if o.valid && o.created.Before(b.created) {
+		b.created = o.created
+	}
+	if o.valid && o.versionAt.Before(b.versionAt) {
+		b.versionAt = o.versionAt
+	}
+	b.expireAt = earlierExpiry(b.expireAt, o.expireAt)
+	return b
+}
+
+func (b expiryBasis) equal(o expiryBasis) bool {
+	return b.valid == o.valid && b.created.Equal(o.created) && b.versionAt.Equal(o.versionAt) && b.expireAt.Equal(o.expireAt)
+}
+
+// updateEarliest keeps p.earliest exact after a document's basis has changed. It reads the other documents only if
+// this one had one of the earliest times, and stops at the first that have the same.
+func (p *page) updateEarliest(was, is expiryBasis) {
+	bound := p.earliest.min(is)
+	lost := func(was, is, earliest time.Time) bool { return was.Equal(earliest) && !is.Equal(earliest) }
+	if !was.valid || !lost(was.created, is.created, bound.created) && !lost(was.versionAt, is.versionAt, bound.versionAt) &&
+		!lost(was.expireAt, is.expireAt, bound.expireAt) {
+		p.earliest = bound
 		return
 	}
-	for d := range ds.View().Scan {
-		if at := ds.retention.ExpiryOf(d); !at.IsZero() && d.State != StateDeleting {
-			ds.expiring = append(ds.expiring, expiry{at, strings.Clone(d.ID)})
+	p.scanEarliest(bound)
+}
+
+// scanEarliest computes p.earliest, which is known to be no earlier than bound.
+func (p *page) scanEarliest(bound expiryBasis) {
+	p.earliest = expiryBasis{}
+	for d := range viewOfPages(p).Scan {
+		if p.earliest = p.earliest.min(basisOf(d)); p.earliest.valid && p.earliest.equal(bound) {
+			return
 		}
 	}
-	heap.Init(&ds.expiring)
-}
-
-// expiries is a heap, the earliest first.
-type expiries []expiry
-
-func (h expiries) Len() int { return len(h) }
-func (h expiries) Less(i, j int) bool {
-	return h[i].at.Before(h[j].at) || h[i].at.Equal(h[j].at) && h[i].id < h[j].id
-}
-func (h expiries) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *expiries) Push(x any)   { *h = append(*h, x.(expiry)) }
-
-func (h *expiries) Pop() any {
-	old := *h
-	last := old[len(old)-1]
-	old[len(old)-1] = expiry{}
-	*h = old[:len(old)-1]
-	return last
 }

@@ -67,7 +67,7 @@ func (p *page) encode() ([]byte, error) {
 	return append(appendRecord(appendRecord(nil, head), c.out), p.records...), err
 }
 
-// layout writes or reads the groups and rows. docs are the open documents and the shapes. Only reading needs ac.
+// layout writes or reads the groups, the rows and their summary. docs are the open documents and the shapes. Only reading needs ac.
 func (p *page) layout(c *recordCoder, docs []*Document, ac *Access) {
 	codeNumber(c, &p.changed, 0)
 	open, groups, rows := c.count(len(p.open)), c.count(len(p.groups)), c.count(len(p.rows))
@@ -95,6 +95,10 @@ func (p *page) layout(c *recordCoder, docs []*Document, ac *Access) {
 			p.rows[i] = last
 		}
 	}
+	codeNumber(c, &p.shown, p.changed)
+	c.time(&p.earliest.created, time.Time{})
+	c.time(&p.earliest.versionAt, p.earliest.created)
+	c.time(&p.earliest.expireAt, time.Time{})
 }
 
 // isValid reports whether a page that was read can be used without a panic, and follows a CreatedSeq.
@@ -127,7 +131,6 @@ func (k *KB) restorePages(names []string, read func(name string) ([]byte, error)
 	for d := range k.Documents.Where(func(d *Document) bool { return !d.IsIndexed() }) {
 		k.Documents.countUnindexed(d, 1)
 	}
-	k.Documents.reschedule()
 	return nil
 }
 
@@ -146,7 +149,10 @@ func (k *KB) restorePage(data []byte, saved int64) error {
 		return errPage
 	}
 	k.Access.link(p.open)
-	for g := range (View{pages: []*page{p}}).Groups {
+	if p.earliest.valid = !p.earliest.created.IsZero(); !p.earliest.valid {
+		p.scanEarliest(expiryBasis{})
+	}
+	for g := range viewOfPages(p).Groups {
 		k.Documents.count(g, p.rows[0].seq)
 		k.Access.count(g.Sample, g.Documents)
 		k.Versions.account(nil, g.Sample)

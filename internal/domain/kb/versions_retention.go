@@ -114,8 +114,8 @@ func (vs *Versions) keepLast(d *Document, versions []FormerVersion, n int, seen 
 	d.setPast(versions, seen)
 }
 
-// ExpiryDue returns when previous versions are next expired; zero means never. Expiry scans all
-// documents, so it is delayed slightly to batch more versions.
+// ExpiryDue returns when previous versions are next expired; zero means never. Expiry visits all
+// documents that have some, so it is delayed slightly to batch more versions.
 func (vs *Versions) ExpiryDue() time.Time {
 	if vs.retention.Earliest.IsZero() {
 		return time.Time{}
@@ -131,13 +131,10 @@ func (vs *Versions) Expire(now time.Time) []Event {
 	return []Event{&VersionsExpired{}}
 }
 
-// applyExpired folds [VersionsExpired]. The result must be applied to all documents.
+// applyExpired folds [VersionsExpired]. The result must be applied to the documents that have previous versions.
 func (vs *Versions) applyExpired(at time.Time) (rewrite func(*Document) *Document) {
 	vs.retention.Earliest = time.Time{}
 	return func(d *Document) *Document {
-		if d.Past == nil {
-			return d
-		}
 		stay, seen := d.Past.Versions, d.Past.Seen
 		if vs.retention.For == 0 {
 			stay, seen = nil, nil
