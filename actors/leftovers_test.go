@@ -182,3 +182,22 @@ func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
 		})
 	}
 }
+
+// The sweep of a million documents takes seconds.
+func TestUploadsAreProcessedDuringASweep_K5_INV9(t *testing.T) {
+	t.Parallel()
+	bubble(t, setup{children: 4, slots: 8}, func(t *testing.T, w *world) {
+		c := w.created("notes")
+		c.queueNotes(w, 0, 1)
+		w.crash()
+		listing := w.faults.hold("AttemptsOf", nil)
+		c.ready("note0")
+		<-listing.entered
+		c.version("late", "the note of day1x")
+		listing.release()
+		time.Sleep(time.Minute)
+		w.crash()
+		c.wantNotes(0, 1)
+		c.wantWord("day1x", "late@1")
+	})
+}

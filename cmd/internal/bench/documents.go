@@ -23,6 +23,7 @@ import (
 type documentsBench struct {
 	documents, singles int
 	python, store      string
+	reindex            bool
 
 	corpus *corpus
 	given  *givenVectors
@@ -40,6 +41,7 @@ func measureDocuments(ctx context.Context, args []string) (err error) {
 	flags.IntVar(&b.singles, "singles", 5000, "documents to add with one call each")
 	flags.StringVar(&b.python, "python", "", "a Python with tools/peers/requirements.txt; without it, only Granary is measured")
 	flags.StringVar(&b.store, "store", "embedded", "embedded or postgres")
+	flags.BoolVar(&b.reindex, "reindex", false, "also measure a reindex with its promotion and rollback")
 	keep := flags.String("keep", "", "a folder that keeps the embedded store; a later run with it skips the import")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -74,7 +76,7 @@ func (b *documentsBench) run(ctx context.Context, s *engineServer) error {
 	create := func(ctx context.Context) error {
 		return s.call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"}, &granaryv1.CreateKnowledgeBaseResponse{})
 	}
-	steps := []func(context.Context) error{s.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.failOver, b.runPeer}
+	steps := []func(context.Context) error{s.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.changeAll, b.failOver, b.runPeer}
 	if _, err := os.Stat(s.dir); err == nil {
 		steps = steps[3:]
 	}
