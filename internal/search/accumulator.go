@@ -3,10 +3,12 @@ package search
 import (
 	"math"
 	"math/bits"
+
+	"granary.dev/granary/internal/search/simd"
 )
 
 // blockChunks is the number of chunks in a block, and of bits in a word of a [bitmap].
-const blockChunks = 64
+const blockChunks = simd.BM25Block
 
 // accumulator holds a keyword score for each chunk of a view, and the highest score of each block
 // of chunks. Selecting and clearing read only the blocks that matter. All scores are zero between uses.

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"granary.dev/granary/internal/search/analysis"
+	"granary.dev/granary/internal/search/simd"
 )
 
 // The parameters of BM25.
@@ -36,6 +37,7 @@ type wordList struct {
 	whole bool    // list is the term's list in the dictionary
 	term  int     // index in the segment's dictionary
 	skips []skip  // set by the first lookup of a chunk
+	dense []uint8 // list as a frequency for each chunk; nil for most terms
 }
 
 // namedDoc is a document whose name contains a query word.
@@ -75,7 +77,9 @@ func (t *wordTerm) addSegment(at int, s *segView, f analysis.Form) {
 		if count == 0 {
 			continue
 		}
-		l.seg, l.share = at, f.Share
+		if l.seg, l.share = at, f.Share; l.whole {
+			l.dense = s.seg.frequenciesOf(i, count)
+		}
 		t.lists = append(t.lists, l)
 		if f.Share > 1-analysis.FoldedShare { // skip the exact spelling: the folded term's count includes it
 			t.df += count
@@ -118,17 +122,17 @@ const nameShare = 0.5
 
 // scorer adds one posting list to the scores of a segment.
 type scorer struct {
-	scores                 []float32
-	maxima                 []uint32
-	lengths                []uint16
-	weight, fixed, perTerm float32
+	scores  []float32
+	maxima  []uint32
+	lengths []uint16
+	term    simd.BM25
 }
 
 // add is the inner loop of every keyword search. It is [postingReader] inlined, without a branch on
 // whether a frequency follows, which the CPU cannot predict.
 func (s *scorer) add(list []byte) {
 	data, scores, lengths, maxima := readPostings(list).data, s.scores, s.lengths[:len(s.scores)], s.maxima
-	weight, fixed, perTerm := s.weight, s.fixed, s.perTerm
+	term := s.term
 	for at, chunk := 0, -1; at < len(data); {
 		gap := int(data[at])
 		for shift := 7; data[at] >= 0x80; shift += 7 {
@@ -143,7 +147,7 @@ func (s *scorer) add(list []byte) {
 			extra += (int(data[at]) - 1) << (shift & 63)
 		}
 		at, chunk = at+1, chunk+gap>>1+1
-		score := scores[chunk] + termScore(weight, float32(1+more+extra), fixed, perTerm, lengths[chunk])
+		score := scores[chunk] + term.Score(float32(1+more+extra), lengths[chunk])
 		scores[chunk] = score
 		block := uint(chunk) / blockChunks
 		maxima[block] = max(maxima[block], math.Float32bits(score))
@@ -166,15 +170,9 @@ func (s *scorer) addAmong(list []byte, allowed bitmap) {
 			continue
 		}
 		extra, _ := binary.Uvarint(data[last+1 : at])
-		s.scores[chunk] += termScore(s.weight, float32(1+gap&1+int(extra)), s.fixed, s.perTerm, s.lengths[chunk])
+		s.scores[chunk] += s.term.Score(float32(1+gap&1+int(extra)), s.lengths[chunk])
 		s.maxima[chunk/blockChunks] = max(s.maxima[chunk/blockChunks], math.Float32bits(s.scores[chunk]))
 	}
-}
-
-// termScore returns what a word adds to the score of a chunk. The conversion keeps the compiler
-// from fusing the multiply and add at some call sites but not at others.
-func termScore(weight, frequency, fixed, perTerm float32, length uint16) float32 {
-	return weight * frequency / (frequency + fixed + float32(perTerm*float32(length)))
 }
 
 // prepareTerms analyses, expands and weights the query words.

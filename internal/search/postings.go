@@ -2,7 +2,9 @@ package search
 
 import (
 	"encoding/binary"
+	"math"
 	"sync"
+	"sync/atomic"
 )
 
 // A posting list is: uvarint(number of postings), then for each posting
@@ -114,7 +116,9 @@ const skipEvery = 16
 // termCache caches what searches compute from long posting lists. Nothing in it is stored or
 // precomputed, because few terms are ever queried.
 type termCache struct {
-	skips          sync.Map               // index of a term → []skip
+	skips          sync.Map // index of a term → []skip
+	frequencies    sync.Map // index of a term → []uint8, see [Segment.frequenciesOf]
+	frequencyBytes atomic.Int64
 	openings       sync.Map               // index of a term → []opening
 	languageCounts sync.Map               // termLanguage → float64, see [Segment.countInLanguage]
 	chunks         sync.Map               // language → bitmap
@@ -150,6 +154,36 @@ func (c *boundedCache[V]) put(key string, v V, bytes, maxBytes int) {
 		c.values, c.bytes = nil, bytes
 	}
 	put(&c.values, key, v)
+}
+
+// A term is dense if one in denseShare chunks of a large segment has it. A few such terms are most of the postings
+// that searches read.
+const (
+	denseShare     = 16
+	minDenseChunks = 4096
+)
+
+// frequenciesOf returns how often a dense term occurs in each chunk, or nil. These arrays take at most as much
+// memory as the segment's posting lists.
+func (s *Segment) frequenciesOf(term, count int) []uint8 {
+	d, n := &s.terms, s.Chunks()
+	if n < minDenseChunks || count*denseShare < n {
+		return nil
+	}
+	if known, ok := d.cache.frequencies.Load(term); ok {
+		return known.([]uint8)
+	}
+	if d.cache.frequencyBytes.Add(int64(n)) > int64(len(d.postings)) {
+		return nil
+	}
+	frequencies := make([]uint8, n)
+	for p := readPostings(d.list(term)); frequencies != nil && p.next(); {
+		if frequencies[p.chunk] = uint8(p.freq); p.freq > math.MaxUint8 {
+			frequencies = nil
+		}
+	}
+	d.cache.frequencies.Store(term, frequencies)
+	return frequencies
 }
 
 // skip is a position in a posting list where decoding can resume.
@@ -200,6 +234,9 @@ func skipsBefore(skips []skip, chunk uint32) int {
 
 // frequency returns how often the list's term occurs in a chunk. d is the dictionary of its segment.
 func (l *wordList) frequency(d *termDict, chunk uint32) uint32 {
+	if l.dense != nil {
+		return uint32(l.dense[chunk])
+	}
 	if l.skips == nil {
 		l.skips = d.skipsOf(l.term)
 	}

@@ -5,10 +5,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"granary.dev/granary/internal/search/simd"
 )
 
 func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
-	r := rand.New(rand.NewPCG(7, 1))
+	r, term := rand.New(rand.NewPCG(7, 1)), simd.BM25{Weight: 1, Fixed: 1e6}
 	sizes := []uint32{1, 1, 1, 2, 3, 63, 64, 65, 128, 129, 130, 8192, 8193, 16_385, 16_386} // around the limits of one and two bytes
 	for range 100 {
 		n := 1 + r.IntN(12)
@@ -17,9 +19,9 @@ func TestTheScorerReadsThePostingsThatWereWritten_C5(t *testing.T) {
 			frequency := sizes[r.IntN(len(sizes))]
 			want = append(want, make([]float32, sizes[r.IntN(len(sizes))]-1)...)
 			w.add(uint32(len(want)), frequency)
-			want = append(want, termScore(1, float32(frequency), 1e6, 0, 0))
+			want = append(want, term.Score(float32(frequency), 0))
 		}
-		s := scorer{scores: make([]float32, len(want)), lengths: make([]uint16, len(want)), maxima: make([]uint32, len(want)/blockChunks+1), weight: 1, fixed: 1e6}
+		s := scorer{scores: make([]float32, len(want)), lengths: make([]uint16, len(want)), maxima: make([]uint32, len(want)/blockChunks+1), term: term}
 		if s.add(w.out); !slices.Equal(s.scores, want) {
 			t.Fatalf("the scores of the list %v differ", w.out)
 		}

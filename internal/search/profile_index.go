@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 	"slices"
@@ -130,6 +131,13 @@ func (s *Segment) countFromOpening(l *wordList, doc uint32) (n int) {
 	from, end := s.openingOf(doc)
 	if from == end {
 		return 0
+	}
+	if l.dense != nil {
+		if !slices.ContainsFunc(l.dense[from:end], func(f uint8) bool { return f > 0 }) {
+			return 0
+		}
+		all := l.dense[from:s.docStart[doc+1]]
+		return len(all) - bytes.Count(all, []byte{0})
 	}
 	for p := l.seek(&s.terms, from); p.next() && p.chunk < int64(end); {
 		if p.chunk >= int64(from) {

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"granary.dev/granary/internal/search/simd"
 )
 
 // lookupCost is the cost of looking up one chunk in a list, in postings read.
@@ -32,6 +34,7 @@ type unreadWord struct {
 	lists        []wordList // by segment
 	weight       float32
 	postings     int
+	cost         int     // of reading them, in postings
 	maxRemaining float32 // upper bound of what this word and the later ones add to a score
 }
 
@@ -48,7 +51,7 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average, b float6
 			}
 			shares += l.share
 			u.maxRemaining = max(u.maxRemaining, u.weight*shares)
-			u.postings += postingCount(l.list)
+			u.postings, u.cost = u.postings+postingCount(l.list), u.cost+l.readCost()
 		}
 		for _, n := range terms[i].named {
 			starts := v.segs[n.seg].seg.docStart
@@ -62,9 +65,24 @@ func (v *View) scoreWords(terms []wordTerm, sums *accumulator, average, b float6
 	return w
 }
 
+func (l *wordList) isVectorized() bool { return l.dense != nil && simd.AddsBM25() }
+
+// readCost is the cost of adding the list to the scores, in postings.
+func (l *wordList) readCost() int {
+	const chunksPerPosting = 32
+	if l.isVectorized() {
+		return len(l.dense) / chunksPerPosting
+	}
+	return postingCount(l.list)
+}
+
 func (w *wordScores) scorer(u *unreadWord, l *wordList) scorer {
 	scores, maxima := w.sums.segment(l.seg)
-	return scorer{scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, weight: u.weight * l.share, fixed: w.fixed, perTerm: w.perTerm}
+	return scorer{scores: scores, maxima: maxima, lengths: w.view.segs[l.seg].seg.lengths, term: w.termOf(u, l)}
+}
+
+func (w *wordScores) termOf(u *unreadWord, l *wordList) simd.BM25 {
+	return simd.BM25{Weight: u.weight * l.share, Fixed: w.fixed, PerTerm: w.perTerm}
 }
 
 // read adds the next n words to the sums.
@@ -76,9 +94,12 @@ func (w *wordScores) read(ctx context.Context, n int) error {
 				return err
 			}
 			l := &u.lists[i]
-			if s := w.scorer(u, l); w.only == nil || w.only[l.seg] == nil {
+			switch s := w.scorer(u, l); {
+			case l.isVectorized():
+				simd.AddBM25(s.scores, s.maxima, l.dense, s.lengths, s.term)
+			case w.only == nil || w.only[l.seg] == nil:
 				s.add(l.list)
-			} else {
+			default:
 				s.addAmong(l.list, w.only[l.seg])
 			}
 		}
@@ -107,7 +128,7 @@ func (w *wordScores) best(ctx context.Context, allowed []bitmap, limit int) ([]s
 func (w *wordScores) contenders(allowed []bitmap, limit int) (near []scoredChunk, floor float32) {
 	const perBlock = 2 // contenders to expect in a block that has one
 	next := &w.unread[0]
-	affordable := next.postings / lookupCost
+	affordable := next.cost / lookupCost
 	if affordable < perBlock*limit {
 		return nil, 0
 	}
@@ -151,7 +172,7 @@ func (w *wordScores) scoreIfAbove(chunk uint32, floor float32) float32 {
 		for j := first; j < len(u.lists) && u.lists[j].seg == seg; j++ {
 			l := &u.lists[j]
 			if f := l.frequency(&s.seg.terms, chunk-s.base); f > 0 {
-				score += termScore(u.weight*l.share, float32(f), w.fixed, w.perTerm, s.seg.lengths[chunk-s.base])
+				score += w.termOf(u, l).Score(float32(f), s.seg.lengths[chunk-s.base])
 			}
 		}
 	}

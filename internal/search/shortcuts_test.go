@@ -24,9 +24,12 @@ func skewedText(r *rand.Rand, n int) string {
 	return strings.Join(words, " ")
 }
 
-func skewedView(t *testing.T, r *rand.Rand) *View {
+func skewedView(t *testing.T, r *rand.Rand) *View { return skewedViewOf(t, r, 300, 3, 120) }
+
+// skewedViewOf has a segment for each number of documents.
+func skewedViewOf(t *testing.T, r *rand.Rand, sizes ...int) *View {
 	v := &View{shared: &viewShared{}}
-	for _, size := range []int{300, 3, 120} {
+	for _, size := range sizes {
 		docs := make([]SegmentDoc, size)
 		for i := range docs {
 			docs[i] = SegmentDoc{ID: fmt.Sprint(r.Uint64()), Version: 1, Attempt: "a"}
@@ -90,6 +93,45 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 	}
 	if skipped < 20 {
 		t.Errorf("only %d questions had a word skipped", skipped)
+	}
+}
+
+func TestDenseTermsScoreLikeTheirPostingLists_C5(t *testing.T) {
+	r := rand.New(rand.NewPCG(2, 1))
+	v, dense := skewedViewOf(t, r, 3, minDenseChunks/10+12), 0
+	for range 40 {
+		words := analysis.AnalyzeQuery(skewedText(r, 1+r.IntN(6)), nil)
+		terms, plain := v.lookUp(words), v.lookUp(words)
+		for i := range plain {
+			for j := range plain[i].lists {
+				l, seg := &plain[i].lists[j], v.segs[plain[i].lists[j].seg].seg
+				if l.dense != nil {
+					l.dense, dense = nil, dense+1
+				}
+				if doc := uint32(r.IntN(len(seg.docs))); seg.countFromOpening(l, doc) != seg.countFromOpening(&terms[i].lists[j], doc) {
+					t.Fatalf("%q: the counts of document %d differ", plain[i].Word, doc)
+				}
+			}
+		}
+		score := func(terms []wordTerm, read int) *wordScores {
+			w := v.scoreWords(terms, v.acquireAccumulator(), 7.3, bm25B)
+			if err := w.read(t.Context(), read); err != nil {
+				t.Fatal(err)
+			}
+			return w
+		}
+		got, want, unread := score(terms, len(terms)).sums, score(plain, len(plain)).sums, score(terms, 0)
+		if !slices.Equal(got.scores, want.scores) || !slices.Equal(got.maxima, want.maxima) {
+			t.Fatalf("%v: the scores differ", words)
+		}
+		for c, score := range want.scores {
+			if got := unread.score(uint32(c)); got != score {
+				t.Fatalf("%v: chunk %d has %v, want %v", words, c, got, score)
+			}
+		}
+	}
+	if dense < 20 {
+		t.Errorf("only %d terms were dense", dense)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package simd implements the inner loops of vector search: for AVX2, for NEON, and in portable Go
+// Package simd implements the inner loops of search: for AVX2, for NEON (except BM25), and in portable Go
 // for other CPUs and the build tag noasm.
 //
 // All three give bit-identical results, so the nodes of a cluster may have different CPUs. For
