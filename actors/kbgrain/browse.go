@@ -155,7 +155,7 @@ func browse(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, read func(*re
 			})
 		}))
 	}
-	if g.ensureWork().expiring || g.storingUse {
+	if g.isExpiring(g.cfg.Now()) || g.storingUse {
 		g.AfterCommitted(grain.OrReply(c, start))
 		return
 	}

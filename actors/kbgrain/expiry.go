@@ -22,22 +22,28 @@ func (g *kbGrain) expire() {
 		return
 	}
 	g.record(g.kb.Versions.Expire(now), nil)
-	if !g.kb.Documents.HasExpired(now) || g.ensureWork().expiring {
+	if !g.kb.Documents.HasExpired(now) || g.isExpiring(now) {
 		return
 	}
-	w := g.work
-	w.expiring = true
+	w := g.ensureWork()
+	w.expiringFrom = g.kb.Documents.NextExpiry()
 	g.record(g.kb.Documents.Expire(now, expireBatch), func(err error) {
-		if w.expiring = false; err == nil {
+		if w.expiringFrom = (time.Time{}); err == nil {
 			g.expire()
 		}
 	})
 }
 
+// isExpiring reports whether a batch is being committed, and a document had expired by some time when it began.
+func (g *kbGrain) isExpiring(by time.Time) bool {
+	return g.work != nil && !g.work.expiringFrom.IsZero() && !g.work.expiringFrom.After(by) && !g.AllCommitted()
+}
+
 // isExpiryBehind reports whether expired documents wait for the commit of an earlier batch. Calls wait too, because
 // counts would include those documents, and a longer retention would bring them back.
 func (g *kbGrain) isExpiryBehind() bool {
-	return g.work != nil && g.work.expiring && !g.AllCommitted() && g.kb.Documents.HasExpired(g.cfg.Now())
+	now := g.cfg.Now()
+	return g.isExpiring(now) && g.kb.Documents.HasExpired(now)
 }
 
 // lastUseCounter stores the last use of a knowledge base that expires when idle. It is written at most once per

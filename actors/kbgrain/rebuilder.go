@@ -36,7 +36,6 @@ type rebuilder struct {
 
 // buildPlan is the progress of the builds. It lists no documents, because the state shows which need a build.
 type buildPlan struct {
-	generations [2]int64                     // ids of the serving and the next generation, as committed; zero until a build is wanted
 	lastStarted [buildKinds]int64            // CreatedSeq, after which the search for the next document begins
 	runs        map[string]*ingest.Build     // by document id
 	rechunked   map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
@@ -52,24 +51,27 @@ type builtMsg struct {
 	owner *rebuilder
 }
 
-func (r *rebuilder) generationIDs() (ids [2]int64) {
-	if ids[0] = r.kb.Generations.Serving().ID; r.kb.Generations.Building() != nil {
-		ids[1] = r.kb.Generations.Building().ID
-	}
-	return ids
+// hasUncommittedGeneration reports whether a pending commit changes the set of generations. A build would then write data
+// for a generation that may never exist.
+func (r *rebuilder) hasUncommittedGeneration() bool {
+	return slices.ContainsFunc(r.Uncommitted(), func(w *grain.Write) bool {
+		return slices.ContainsFunc(w.Effects, func(e grain.Effect) bool {
+			_, begun := e.Event.(*kb.GenerationBegun)
+			return begun || e.Bulk != nil
+		})
+	})
 }
 
 // replan cancels obsolete builds after a change of the set of generations was committed.
 func (r *rebuilder) replan() {
-	b := &r.plan
-	b.generations = r.generationIDs()
+	b, next := &r.plan, r.kb.Generations.Building()
 	for _, run := range b.runs {
-		if !slices.Contains(b.generations[:], run.Generation.ID) {
+		if run.Generation.ID != r.kb.Generations.Serving().ID && (next == nil || next.ID != run.Generation.ID) {
 			run.Cancel()
 		}
 	}
 	for id, chunks := range b.rechunked {
-		if chunks.Generation != b.generations[1] {
+		if next == nil || next.ID != chunks.Generation {
 			r.discardRechunked(id, chunks)
 		}
 	}
@@ -134,11 +136,8 @@ func (r *rebuilder) startBuilds() (waiting int) {
 	if b.runs == nil {
 		b.runs, b.rechunked = make(map[string]*ingest.Build), make(map[string]*ingest.Rechunked)
 	}
-	if r.AllCommitted() {
-		b.generations = r.generationIDs()
-	}
 	switch {
-	case b.generations != r.generationIDs(): // a build would write data of a generation that may never exist
+	case !r.hasUnbuilt() || r.hasUncommittedGeneration():
 		return 0
 	case b.retryAt.After(now):
 		r.tasks.wakeAt(b.retryAt)

@@ -30,6 +30,8 @@ type searchCall struct {
 	msg   *nodev1.KnowledgeBaseCall
 	next  searchStep
 	stale bool // ownership is unconfirmed, and the request allows that
+	// expiredBy is when the search began. It does not wait for later expiries, which may never stop.
+	expiredBy time.Time
 
 	request retrieval.Request // set by parse
 	target  retrieval.Target  // filled in from resolveConfig on
@@ -139,6 +141,7 @@ func (s *searchCall) recordUse() bool {
 		return true
 	}
 	s.g.recordUse(s.msg)
+	s.expiredBy = s.g.cfg.Now()
 	s.g.expire()
 	if s.g.kb.Exists() == nil {
 		s.g.ensureWork().index.Load()
@@ -172,7 +175,7 @@ func (s *searchCall) awaitCreation() bool {
 
 // awaitExpiry waits until expired documents have left the index, so that they do not displace other results.
 func (s *searchCall) awaitExpiry() bool {
-	if w := s.g.work; !s.stale && w != nil && w.expiring && !s.g.AllCommitted() {
+	if !s.stale && s.g.isExpiring(s.expiredBy) {
 		return !grain.ReplyIfExpired(s.call) && s.restartAfterCommit()
 	}
 	return true

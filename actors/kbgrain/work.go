@@ -43,7 +43,7 @@ type kbWork struct {
 	deferred       map[*deferredReply]struct{} // replies to committed writes that wait for a follow-up step
 	deletedFiles   map[string]bool             // tenant files deleted since this kbWork was created
 	lastImport     time.Time                   // when the import last made progress
-	expiring       bool                        // a decision that expires documents is not committed yet
+	expiringFrom   time.Time                   // earliest expiry when the uncommitted batch was decided; zero: there is none
 	drainGrace     *time.Timer                 // until it fires, a drain waits for background tasks
 	savingSearches bool                        // a drain waits for the search log
 }
