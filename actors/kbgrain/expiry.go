@@ -3,13 +3,12 @@ package kbgrain
 import (
 	"time"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// expireBatch is how many documents expire in one write.
-const expireBatch = grain.MaxBatchEvents
+// expireBatch is how many documents expire in one write. Each may take a scan of its page, about 0.2 ms.
+const expireBatch = 128
 
 // expire deletes what has expired: the idle knowledge base, previous versions, or a batch of documents. Reads check the
 // clock too, so an expired document is hidden before its deletion is committed.
