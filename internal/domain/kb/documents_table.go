@@ -114,7 +114,7 @@ func (t *table) put(old, now *Document, revision int64) {
 	}
 	if t.size += len(p.rows); len(p.rows) == 0 {
 		t.pages = slices.Delete(t.pages, at, at+1)
-	} else if p.updateEarliest(basisOf(old), basisOf(now)); t.size >= largeTable && now.isPackable() && p.needsPacking() {
+	} else if p.updateEarliest(old, now); t.size >= largeTable && now.isPackable() && p.needsPacking() {
 		p.pack()
 	}
 	t.moveKeys(old, now, seq)

@@ -146,6 +146,9 @@ func (ds *Documents) Expire(now time.Time, limit int) (events []Event) {
 
 // trackExpiry discards the cached next expiry if the change of old to now affects it.
 func (ds *Documents) trackExpiry(old, now *Document) {
+	if keepsBasis(old, now) {
+		return
+	}
 	was, is := ds.retention.expiryOf(basisOf(old)), ds.retention.expiryOf(basisOf(now))
 	if next := ds.nextExpiry; next != nil && !was.Equal(is) && (was.Equal(*next) && !was.IsZero() || !earlierExpiry(*next, is).Equal(*next)) {
 		ds.nextExpiry = nil
@@ -164,6 +167,12 @@ func basisOf(d *Document) expiryBasis {
 		return expiryBasis{}
 	}
 	return expiryBasis{true, d.Created, d.VersionAt, d.ExpireAt}
+}
+
+// keepsBasis reports whether a change leaves the document's basis as it is, which most events do.
+func keepsBasis(old, now *Document) bool {
+	return old != nil && now != nil && (old.State == StateDeleting) == (now.State == StateDeleting) &&
+		old.Created.Equal(now.Created) && old.VersionAt.Equal(now.VersionAt) && old.ExpireAt.Equal(now.ExpireAt)
 }
 
 // min returns the earlier of each time.
@@ -185,9 +194,13 @@ func (b expiryBasis) equal(o expiryBasis) bool {
 	return b.valid == o.valid && b.created.Equal(o.created) && b.versionAt.Equal(o.versionAt) && b.expireAt.Equal(o.expireAt)
 }
 
-// updateEarliest keeps p.earliest exact after a document's basis has changed. It reads the other documents only if
+// updateEarliest keeps p.earliest exact after old changed to now. It reads the other documents only if
 // this one had one of the earliest times, and stops at the first that have the same.
-func (p *page) updateEarliest(was, is expiryBasis) {
+func (p *page) updateEarliest(old, now *Document) {
+	if keepsBasis(old, now) {
+		return
+	}
+	was, is := basisOf(old), basisOf(now)
 	bound := p.earliest.min(is)
 	lost := func(was, is, earliest time.Time) bool { return was.Equal(earliest) && !is.Equal(earliest) }
 	if !was.valid || !lost(was.created, is.created, bound.created) && !lost(was.versionAt, is.versionAt, bound.versionAt) &&
