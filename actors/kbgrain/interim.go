@@ -13,8 +13,7 @@ import (
 // A local model is several times slower than the built-in one. So new documents become ready with interim
 // vectors of the built-in model, and the rebuilder replaces those like any other stale vectors.
 
-// resume is for an activation that finds builds left. The wake-up row may exist for them alone, which is not known
-// before the rebuilder exists.
+// resume notes that an earlier activation may have left a wake-up row for unfinished builds alone.
 func (r *rebuilder) resume() {
 	if r.countUnbuilt().stale() > 0 {
 		r.MarkWakeupUnknown()
