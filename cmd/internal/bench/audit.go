@@ -4,10 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http"
-	"path/filepath"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -24,26 +21,26 @@ const (
 
 // auditBench measures the audit log that searches leave in PostgreSQL (O3).
 type auditBench struct {
-	server *engineServer
+	server *server
 	db     *pgx.Conn
 	corpus *corpus
-	users  []http.Header
+	users  []api
 }
 
-func measureAudit(ctx context.Context, args []string) error {
-	flags := flag.NewFlagSet("audit", flag.ContinueOnError)
-	granary := flags.String("granary", "bin/granary", "the program")
-	searches := flags.Int("searches", 40_000, "rounded up to a multiple of 2,000")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	return onPostgres(ctx, *granary, "audit: {checkpoint_every: 1s}\ntrusted_proxies: [127.0.0.1/32]\n", func(s *engineServer, db *pgx.Conn) error {
-		b := &auditBench{server: s, db: db, corpus: newCorpus(5, 8, false)}
+func auditMode(fs *flag.FlagSet) measurement {
+	var searches int
+	intVar(fs, &searches, "searches", 40_000, 1, "rounded up to a multiple of 2,000")
+	return func(ctx context.Context, e *env) error {
+		f, err := e.newFleet(ctx, "audit", e.embedding+"audit: {checkpoint_every: 1s}\ntrusted_proxies: [127.0.0.1/32]\n", defaultWAL()...)
+		if err != nil {
+			return err
+		}
+		b := &auditBench{server: f.add(), db: f.db, corpus: newCorpus(5, 8, false)}
 		if err := b.prepare(ctx); err != nil {
 			return err
 		}
-		return b.measure(ctx, max(*searches, 1))
-	})
+		return b.measure(ctx, searches)
+	}
 }
 
 // prepare starts the server, adds documents, and gives each user a token and an address.
@@ -52,11 +49,11 @@ func (b *auditBench) prepare(ctx context.Context) error {
 		return err
 	}
 	for range auditUsers {
-		token, err := issueToken(filepath.Join(b.server.dir, "dev-key"), uuid.NewString(), "viewer")
+		user, err := b.server.user(uuid.NewString())
 		if err != nil {
 			return err
 		}
-		b.users = append(b.users, http.Header{"Authorization": {token}, "X-Forwarded-For": {fmt.Sprintf("10.%d.%d.%d", rand.N(256), rand.N(256), rand.N(256))}})
+		b.users = append(b.users, user.with("X-Forwarded-For", fmt.Sprintf("10.%d.%d.%d", rand.N(256), rand.N(256), rand.N(256))))
 	}
 	_, err := b.server.fill(ctx, b.corpus, auditChunks)
 	return err
@@ -65,7 +62,7 @@ func (b *auditBench) prepare(ctx context.Context) error {
 func (b *auditBench) measure(ctx context.Context, searches int) error {
 	done := 0
 	for ; done < searches; done += auditRound {
-		err := inParallel(engineConnections, auditRound, func(i int) error { return b.search(ctx, done+i) })
+		err := inParallel(connections, auditRound, func(i int) error { return b.search(ctx, done+i) })
 		if err == nil {
 			err = b.awaitCompaction(ctx, done+auditRound)
 		}
@@ -93,40 +90,18 @@ func (b *auditBench) measure(ctx context.Context, searches int) error {
 }
 
 func (b *auditBench) search(ctx context.Context, n int) error {
-	r, err := b.server.request(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: b.corpus.question(n, auditChunks),
-		Retrieval: &granaryv1.RetrievalConfig{Mode: new(byWords)}})
-	if err != nil {
-		return err
-	}
-	for name, values := range b.users[rand.N(len(b.users))] {
-		r.Header[name] = values
-	}
-	r.Header.Set("X-Request-Id", uuid.NewString()) // compresses worse than the server's own ids
-	res, err := manyConnections.RoundTrip(r)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(res.Body)
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("search: %w: %s", errRefused, body)
-	}
-	return err
+	user := b.users[rand.N(len(b.users))].with("X-Request-Id", uuid.NewString()) // compresses worse than the server's own ids
+	return user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: b.corpus.question(n, auditChunks),
+		Retrieval: &granaryv1.RetrievalConfig{Mode: new(byWords)}}, nil)
 }
 
 // awaitCompaction waits until the store has the records of all searches, and no full block is left to compact.
 func (b *auditBench) awaitCompaction(ctx context.Context, searches int) error {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	for {
-		var done bool
-		err := b.db.QueryRow(ctx, `SELECT (SELECT coalesce(sum(searches), 0) FROM usage_days) >= $1
+	return poll(ctx, pollEvery, func() (done bool, err error) {
+		err = b.db.QueryRow(ctx, `SELECT (SELECT coalesce(sum(searches), 0) FROM usage_days) >= $1
 			AND NOT EXISTS (SELECT FROM audit_streams WHERE stream <> '' AND seq - compacted >= $2)`, searches, journal.AccessBlockRecords).Scan(&done)
-		if err != nil || done {
-			return err
-		}
-		if err := pause(ctx, pollEvery); err != nil {
-			return err
-		}
-	}
+		return done, err
+	})
 }

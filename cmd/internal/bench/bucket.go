@@ -7,102 +7,72 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/client"
-	"granary.dev/granary/internal/domain/journal"
-	"granary.dev/granary/internal/s3"
+	"granary.dev/granary/internal/porttest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
-	"granary.dev/granary/storage/backup"
-	"granary.dev/granary/storage/pgtest"
-	"granary.dev/granary/storage/postgres"
 )
 
 // bucketRig is a node with PostgreSQL, and rclone as its bucket.
 type bucketRig struct {
-	server   *engineServer
+	server   *server
 	settings string // of the server, without bucket.url
 	store    *rcloneServer
-	pg       *pgtest.Server
+	fleet    *fleet
+	docs     granaryv1connect.DocumentServiceClient // for streams
 }
 
-// measureBucket measures source files in a bucket (O3).
-func measureBucket(ctx context.Context, args []string) (err error) {
-	flags := flag.NewFlagSet("bucket", flag.ContinueOnError)
-	granary := flags.String("granary", "bin/granary", "the program")
-	rclone := flags.String("rclone", "rclone", "the S3 server")
-	parent := flags.String("dir", "", "where the bucket's files go")
-	size := flags.Int("mb", 500, "megabytes of PDFs; 0 skips them")
-	kills := flags.Int("kills", 20, "how often the bucket is killed; 0 skips all faults")
-	if err := flags.Parse(args); err != nil {
+// bucketMode measures source files in a bucket (O3).
+func bucketMode(fs *flag.FlagSet) measurement {
+	rclone := fs.String("rclone", "rclone", "the S3 server")
+	size := fs.Int("mb", 500, "megabytes of PDFs; 0 skips them")
+	kills := fs.Int("kills", 20, "how often the bucket is killed; 0 skips all faults")
+	return func(ctx context.Context, e *env) error {
+		r := &bucketRig{store: &rcloneServer{program: *rclone, dir: filepath.Join(e.dir, "s3")}}
+		err := r.start(ctx, e)
+		if err == nil && *kills > 0 {
+			err = r.measureFaults(ctx, *kills)
+		}
+		if err == nil && *size > 0 {
+			err = r.measurePDFs(ctx, int64(*size)*1e6)
+		}
 		return err
 	}
-	dir, err := os.MkdirTemp(*parent, "granary-bucket-*")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	service := httptest.NewServer(newGivenVectors())
-	defer service.Close()
-	r := &bucketRig{store: &rcloneServer{program: *rclone, dir: filepath.Join(dir, "s3")}, server: &engineServer{granary: *granary, dir: filepath.Join(dir, "node")}}
-	if r.pg, err = pgtest.Start(ctx, pgtest.Options{TCP: true}); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, r.pg.Stop()) }()
-	defer r.store.kill()
-	defer r.server.stop()
-	if err := r.start(ctx, service.URL, dir); err != nil {
-		return err
-	}
-	if *kills > 0 {
-		err = r.measureFaults(ctx, *kills)
-	}
-	if err == nil && *size > 0 {
-		err = errors.Join(r.measurePDFs(ctx, int64(*size)*1e6), r.measureSnapshot(ctx))
-	}
-	return err
 }
 
-func (r *bucketRig) start(ctx context.Context, embedder, dir string) error {
-	key := filepath.Join(dir, "access-key")
-	if err := errors.Join(os.WriteFile(key, []byte(rcloneKey), 0o600), r.store.start(ctx)); err != nil {
+func (r *bucketRig) start(ctx context.Context, e *env) (err error) {
+	if r.store.port, err = porttest.Reserve(ctx, 1); err != nil {
 		return err
 	}
-	gossip, _ := freeAddress(ctx) // the server reports an empty address
-	actors, _ := freeAddress(ctx)
-	r.settings = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d}\nocr: {provider: none}\nstore: %q\nauth: {key_file: %q}\n"+
-		"cluster: {gossip: %q, actors: %q}\nbucket:\n  name: granary\n  access_key_id_file: %[7]q\n  secret_access_key_file: %[7]q\n",
-		embedder, dims, r.pg.URL("postgres"), filepath.Join(r.server.dir, "dev-key"), gossip, actors, key)
+	e.onExit(func() error { r.store.process.Kill(); r.store.port.Release(); return nil })
+	key := filepath.Join(e.dir, "access-key")
+	r.settings = fmt.Sprintf("%socr: {provider: none}\nbucket:\n  name: granary\n  access_key_id_file: %[2]q\n  secret_access_key_file: %[2]q\n", e.embedding, key)
+	r.fleet, err = e.newFleet(ctx, "bucket", "")
+	if err := errors.Join(err, os.WriteFile(key, []byte(rcloneKey), 0o600), r.store.start(ctx)); err != nil {
+		return err
+	}
+	r.server = r.fleet.add()
 	if err := r.restart(ctx, r.store.url()); err != nil {
 		return err
 	}
-	return r.server.call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"},
-		&granaryv1.CreateKnowledgeBaseResponse{})
+	c, err := client.New("http://"+r.server.address, client.Token(strings.TrimPrefix(r.server.header.Get("Authorization"), "Bearer ")))
+	if err != nil {
+		return err
+	}
+	r.docs = granaryv1connect.NewDocumentServiceClient(c.Conn())
+	return r.server.create(ctx)
 }
 
 func (r *bucketRig) restart(ctx context.Context, bucketURL string) error {
-	r.server.stop()
 	r.server.settings = r.settings + fmt.Sprintf("  url: %q\n", bucketURL)
-	return r.server.start(ctx)
-}
-
-func (r *bucketRig) documents() (granaryv1connect.DocumentServiceClient, error) {
-	c, err := client.New("http://"+r.server.address, client.Token(strings.TrimPrefix(r.server.token, "Bearer ")))
-	if err != nil {
-		return nil, err
-	}
-	return granaryv1connect.NewDocumentServiceClient(c.Conn()), nil
+	return r.server.restart(ctx)
 }
 
 // largePDF returns a page with one sentence, and size random bytes that stand in for images.
@@ -126,8 +96,8 @@ func largePDF(n, size int) []byte {
 }
 
 // uploadPDF makes one attempt.
-func uploadPDF(ctx context.Context, docs granaryv1connect.DocumentServiceClient, n, size int) error {
-	stream, err := docs.UploadDocument(ctx)
+func (r *bucketRig) uploadPDF(ctx context.Context, n, size int) error {
+	stream, err := r.docs.UploadDocument(ctx)
 	if err != nil {
 		return err
 	}
@@ -145,23 +115,17 @@ func uploadPDF(ctx context.Context, docs granaryv1connect.DocumentServiceClient,
 // measurePDFs adds PDFs of 4 MB, and every 20th of 24 MB, which takes a multipart upload.
 func (r *bucketRig) measurePDFs(ctx context.Context, total int64) error {
 	const round, first, roundBytes = 20, 1_000_000, 100e6
-	db, err := pgx.Connect(ctx, r.pg.URL("postgres"))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = db.Close(ctx) }() // read-only
-	var before, after int64
-	docs, err := r.documents()
+	before, _, err := r.fleet.size(ctx)
 	k, stateErr := r.server.state(ctx)
-	if err := errors.Join(err, stateErr, db.QueryRow(ctx, `SELECT pg_database_size('postgres')`).Scan(&before)); err != nil {
+	if err := errors.Join(err, stateErr); err != nil {
 		return err
 	}
 	rounds := int(max(1, total/roundBytes))
 	peaks := make([]atomic.Int64, 5) // of each fifth of the run
 	for i := range rounds {
 		err := inParallel(4, round, func(j int) error {
-			err := uploadPDF(ctx, docs, first+i*round+j, 4e6+20e6*(1-min(j, 1)))
-			memory, _ := r.server.resident() // zero without /proc
+			err := r.uploadPDF(ctx, first+i*round+j, 4e6+20e6*(1-min(j, 1)))
+			memory := r.server.resident()
 			if peak := &peaks[i*len(peaks)/rounds]; memory.own > peak.Load() {
 				peak.Store(memory.own)
 			}
@@ -172,7 +136,8 @@ func (r *bucketRig) measurePDFs(ctx context.Context, total int64) error {
 		}
 		note("%d of %d MB", (i+1)*100, rounds*100)
 	}
-	if err := db.QueryRow(ctx, `SELECT pg_database_size('postgres')`).Scan(&after); err != nil {
+	after, _, err := r.fleet.size(ctx)
+	if err != nil {
 		return err
 	}
 	var memory []string
@@ -184,50 +149,4 @@ func (r *bucketRig) measurePDFs(ctx context.Context, total int64) error {
 		fmt.Sprintf("%.2f %%", 100*float64(after-before)/(float64(rounds)*roundBytes)), setting)
 	row("O3: the node's memory in each fifth of that run", strings.Join(memory, ", "), "flat", "", "highest anonymous resident memory after an upload")
 	return nil
-}
-
-// measureSnapshot compares where an index snapshot of 100,000 chunks loads faster.
-func (r *bucketRig) measureSnapshot(ctx context.Context) error {
-	if err := r.pg.Do(ctx, "postgres", `CREATE DATABASE snapshots`); err != nil {
-		return err
-	}
-	store, err := postgres.Open(ctx, postgres.Config{URL: postgres.Secret(r.pg.URL("snapshots"))})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = store.Close() }() // it is discarded
-	bucket, err := r.store.client()
-	if err != nil {
-		return err
-	}
-	defer bucket.Close()
-	snapshot := largePDF(0, 68e6)
-	f, _, err := store.Acquire(ctx, journal.Identity{Kind: "kb", Tenant: "t", ID: "kb"}, journal.Claim{Node: "n"})
-	err = errors.Join(err, store.SaveIndex(ctx, f, snapshot), backup.Upload(ctx, bucket, "snapshot", func(w io.Writer) error {
-		_, err := w.Write(snapshot)
-		return err
-	}))
-	open := []func() (io.ReadCloser, error){func() (io.ReadCloser, error) { return store.OpenIndex(ctx, f.Identity) }, func() (io.ReadCloser, error) {
-		body, _, err := bucket.Get(ctx, "snapshot")
-		return body, err
-	}}
-	var took [2][]int64
-	for i := 0; err == nil && i < 10; i++ {
-		var body io.ReadCloser
-		start := time.Now()
-		if body, err = open[i%2](); err == nil {
-			_, err = io.Copy(io.Discard, body)
-			err, took[i%2] = errors.Join(err, body.Close()), append(took[i%2], time.Since(start).Milliseconds())
-		}
-	}
-	if err == nil {
-		row("O3: reading an index snapshot of 68 MB", fmt.Sprint(median(took[0]), " ms from PostgreSQL"), fmt.Sprint(median(took[1]), " ms from the bucket"),
-			fmt.Sprintf("%.2f", float64(median(took[0]))/float64(median(took[1]))), "both on loopback, medians of 5, in turns")
-	}
-	return err
-}
-
-func (s *rcloneServer) client() (*s3.Client, error) {
-	return s3.New(s3.Config{Endpoint: s.url(), Bucket: "granary",
-		Credentials: func() s3.Credentials { return s3.Credentials{AccessKeyID: rcloneKey, SecretAccessKey: rcloneKey} }})
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -23,9 +22,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"granary.dev/granary/internal/childproc"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/s3"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 const (
@@ -36,40 +37,31 @@ const (
 
 // rcloneServer serves a directory as S3, at the same address after each start.
 type rcloneServer struct {
-	program, dir, address string
-	process               *childproc.Process
+	program, dir string
+	port         *porttest.Reservation
+	process      *childproc.Process
 }
 
-func (s *rcloneServer) url() string { return "http://" + s.address }
+func (s *rcloneServer) url() string { return "http://" + s.port.Addr() }
 
 func (s *rcloneServer) start(ctx context.Context) (err error) {
-	if s.address == "" {
-		s.address, err = freeAddress(ctx)
-	}
-	cmd := exec.CommandContext(ctx, s.program, "serve", "s3", s.dir, "--addr", s.address, "--auth-key", rcloneKey+","+rcloneKey, "--config", "", "--etag-hash", "")
+	cmd := exec.CommandContext(ctx, s.program, "serve", "s3", s.dir, "--addr", s.port.Addr(), "--auth-key", rcloneKey+","+rcloneKey, "--config", "", "--etag-hash", "")
 	cmd.Env = []string{"HOME=" + s.dir}
-	if err := errors.Join(err, os.MkdirAll(filepath.Join(s.dir, "granary"), 0o700)); err != nil {
+	if err := os.MkdirAll(filepath.Join(s.dir, "granary"), 0o700); err != nil {
 		return err
 	}
 	if s.process, err = childproc.Start(cmd, ""); err != nil {
 		return err
 	}
 	return s.process.Await(ctx, startTime, func(ctx context.Context) bool {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.address)
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.port.Addr())
 		return err == nil && conn.Close() == nil
 	})
 }
 
-func (s *rcloneServer) kill() { s.process.Kill() }
-
 // objects counts the files on its disk, except markers.
-func (s *rcloneServer) objects() (n int, err error) {
-	err = filepath.WalkDir(filepath.Join(s.dir, "granary"), func(_ string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && d.Name() != "marker" {
-			n++
-		}
-		return err
-	})
+func (s *rcloneServer) objects() (int, error) {
+	n, _, err := filesIn(filepath.Join(s.dir, "granary"), "marker")
 	return n, err
 }
 
@@ -82,29 +74,27 @@ type faultLoad struct {
 
 func (r *bucketRig) measureFaults(ctx context.Context, kills int) error {
 	l := &faultLoad{bucketRig: r}
-	docs, err := r.documents()
-	if err == nil {
-		err = errors.Join(l.upload(ctx, docs), r.server.awaitReady(ctx, 1))
-	}
-	if err != nil {
+	if err := errors.Join(l.upload(ctx), r.server.awaitReady(ctx, 1)); err != nil {
 		return err
 	}
 	g, running := errgroup.WithContext(ctx)
+	once := r.server.api
+	once.retryFor = 0
 	search := func() error {
 		l.searches.Add(1)
 		query := &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: fmt.Sprint("barley ", l.searches.Load())}
-		return r.server.post(running, "SearchService/Search", query, io.Discard) // one attempt
+		return once.call(running, "SearchService/Search", query, nil)
 	}
-	upload := func() error { return l.upload(running, docs) }
+	upload := func() error { return l.upload(running) }
 	for _, call := range []func() error{upload, upload, upload, search} {
 		g.Go(func() (err error) {
-			for ; err == nil && !l.over.Load(); err = errors.Join(err, pause(running, 100*time.Millisecond)) {
+			for ; err == nil && !l.over.Load(); err = errors.Join(err, ctxtime.Sleep(running, 100*time.Millisecond)) {
 				err = call()
 			}
 			return err
 		})
 	}
-	err = l.killBucket(ctx, running, kills)
+	err := l.killBucket(ctx, running, kills)
 	l.over.Store(true)
 	if err := errors.Join(g.Wait(), err); err != nil {
 		return err
@@ -116,13 +106,13 @@ func (r *bucketRig) measureFaults(ctx context.Context, kills int) error {
 }
 
 // upload adds one document. Any refusal but the bucket's is an error.
-func (l *faultLoad) upload(ctx context.Context, docs granaryv1connect.DocumentServiceClient) error {
+func (l *faultLoad) upload(ctx context.Context) error {
 	for n := int(l.started.Add(1)); ; l.refused.Add(1) {
-		err := uploadPDF(ctx, docs, n, faultPDF)
+		err := l.uploadPDF(ctx, n, faultPDF)
 		if err == nil {
 			l.acknowledged.Add(1)
 		}
-		if !isBucketOutage(err) || pause(ctx, 300*time.Millisecond) != nil {
+		if !isBucketOutage(err) || ctxtime.Sleep(ctx, 300*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -135,15 +125,13 @@ func isBucketOutage(err error) bool {
 
 // killBucket waits for new documents before each kill, and for a refused upload before each restart.
 func (l *faultLoad) killBucket(ctx, running context.Context, kills int) (err error) {
-	await := func(counter *atomic.Int64, more int64) (err error) {
-		for goal := counter.Load() + more; err == nil && counter.Load() < goal; {
-			err = pause(running, 10*time.Millisecond)
-		}
-		return err
+	await := func(counter *atomic.Int64, more int64) error {
+		goal := counter.Load() + more
+		return poll(running, 10*time.Millisecond, func() (bool, error) { return counter.Load() >= goal, nil })
 	}
 	for i := 0; err == nil && i < kills; i++ {
-		err = errors.Join(await(&l.acknowledged, 5), pause(running, rand.N(200*time.Millisecond)))
-		l.store.kill()
+		err = errors.Join(await(&l.acknowledged, 5), ctxtime.Sleep(running, rand.N(200*time.Millisecond)))
+		l.store.process.Kill()
 		err = errors.Join(err, await(&l.refused, 1), l.store.start(ctx))
 		note("kill %d of %d", i+1, kills)
 	}
@@ -154,7 +142,7 @@ func (l *faultLoad) killBucket(ctx, running context.Context, kills int) (err err
 // part of one. The node never gets the bucket's answer.
 func (r *bucketRig) killNode(ctx context.Context) error {
 	var victim atomic.Pointer[os.Process]
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.store.address})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.store.port.Addr()})
 	proxy.ModifyResponse = func(res *http.Response) error {
 		if res.StatusCode == http.StatusOK && res.Request.ContentLength > faultPDF {
 			return victim.Load().Kill()
@@ -164,12 +152,10 @@ func (r *bucketRig) killNode(ctx context.Context) error {
 	front := httptest.NewServer(proxy)
 	defer front.Close()
 	for _, size := range []int{faultPDF, 20e6} {
-		err := r.restart(ctx, front.URL)
-		docs, dialErr := r.documents()
-		if err := errors.Join(err, dialErr); err != nil {
+		if err := r.restart(ctx, front.URL); err != nil {
 			return err
 		}
-		if victim.Store(r.server.cmd.Process); uploadPDF(ctx, docs, 0, size) == nil {
+		if victim.Store(r.server.cmd.Process); r.uploadPDF(ctx, 0, size) == nil {
 			return errors.New("an upload was acknowledged by a node that should have been killed")
 		}
 	}
@@ -180,20 +166,20 @@ func (r *bucketRig) killNode(ctx context.Context) error {
 func (l *faultLoad) report(ctx context.Context, kills int) error {
 	acknowledged, lost := int(l.acknowledged.Load()), 0
 	before, err := l.store.objects()
-	sweep := exec.CommandContext(ctx, l.server.granary, "cluster", "bucket", "sweep", "--now", "--server", "http://"+l.server.address,
-		"--token-file", filepath.Join(l.server.dir, "dev-operator-token"))
+	command := l.server.operator("cluster", "bucket", "sweep", "--now")
+	sweep := exec.CommandContext(ctx, command[0], command[1:]...)
 	sweep.Stdout, sweep.Stderr = os.Stderr, os.Stderr
 	err = errors.Join(err, sweep.Run())
 	after, countErr := l.store.objects()
-	docs, dialErr := l.documents()
-	bucket, clientErr := l.store.client()
-	if err := errors.Join(err, countErr, dialErr, clientErr); err != nil {
+	bucket, clientErr := s3.New(s3.Config{Endpoint: l.store.url(), Bucket: "granary",
+		Credentials: func() s3.Credentials { return s3.Credentials{AccessKeyID: rcloneKey, SecretAccessKey: rcloneKey} }})
+	if err := errors.Join(err, countErr, clientErr); err != nil {
 		return err
 	}
 	defer bucket.Close()
 	uploads, err := bucket.Uploads(ctx, "")
 	for n := 1; n <= acknowledged; n++ {
-		if data, err := download(ctx, docs, n); err != nil || !bytes.Equal(data, largePDF(n, faultPDF)) {
+		if data, err := l.download(ctx, n); err != nil || !bytes.Equal(data, largePDF(n, faultPDF)) {
 			lost++
 			note("document %d is lost: %v", n, err)
 		}
@@ -208,8 +194,8 @@ func (l *faultLoad) report(ctx context.Context, kills int) error {
 	return err
 }
 
-func download(ctx context.Context, docs granaryv1connect.DocumentServiceClient, n int) (data []byte, err error) {
-	stream, err := docs.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: fmt.Sprint("knowledgeBases/kb/documents/d", n)})
+func (r *bucketRig) download(ctx context.Context, n int) (data []byte, err error) {
+	stream, err := r.docs.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: r.server.documentName(n)})
 	if err != nil {
 		return nil, err
 	}

@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/types/known/emptypb"
-
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -30,12 +28,23 @@ type mixedLoad struct {
 type loadOperation struct {
 	name    string
 	percent int
-	call    func(ctx context.Context, m *member, t clusterTenant) error
+	call    func(ctx context.Context, t clusterTenant) error
 }
 
 type uploaded struct {
-	owner clusterTenant
-	id    string
+	owner api
+	n     int
+}
+
+// await waits until the document is READY.
+func (d uploaded) await(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	return poll(ctx, pollEvery, func() (bool, error) {
+		var out granaryv1.GetDocumentResponse
+		err := d.owner.call(ctx, "DocumentService/GetDocument", &granaryv1.GetDocumentRequest{Name: d.owner.documentName(d.n)}, &out)
+		return out.GetDocument().GetState() == granaryv1.DocumentState_DOCUMENT_STATE_READY, err
+	})
 }
 
 func newMixedLoad(b *clusterBench) *mixedLoad {
@@ -50,37 +59,29 @@ func newMixedLoad(b *clusterBench) *mixedLoad {
 }
 
 // searchBy asks new questions about the tenant's own passages, and expects hits.
-func (l *mixedLoad) searchBy(mode granaryv1.SearchMode) func(context.Context, *member, clusterTenant) error {
-	return func(ctx context.Context, m *member, t clusterTenant) error {
+func (l *mixedLoad) searchBy(mode granaryv1.SearchMode) func(context.Context, clusterTenant) error {
+	return func(ctx context.Context, t clusterTenant) error {
 		query := l.corpus.questionIn(int(l.serial.Add(1)), t.first*clusterDocument, t.documents*clusterDocument)
-		var out granaryv1.SearchResponse
-		err := l.client.call(ctx, m, t.fleetKB, "SearchService/Search", "", &granaryv1.SearchRequest{KnowledgeBase: t.name, Query: query,
-			Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))}}, &out)
-		if err == nil && (len(out.GetHits()) == 0 || out.GetFallbackUsed() != "") {
-			err = fmt.Errorf("%s: %d hits for %q: %s", t.tenant, len(out.GetHits()), query, out.GetMessage())
-		}
+		_, err := t.search(ctx, &granaryv1.SearchRequest{Query: query, Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))}})
 		return err
 	}
 }
 
-func (l *mixedLoad) get(ctx context.Context, m *member, t clusterTenant) error {
-	name := fmt.Sprintf("knowledgeBases/%s/documents/d%d", t.name, rand.IntN(t.documents))
-	return l.client.call(ctx, m, t.fleetKB, "DocumentService/GetDocument", "", &granaryv1.GetDocumentRequest{Name: name}, &granaryv1.GetDocumentResponse{})
+func (l *mixedLoad) get(ctx context.Context, t clusterTenant) error {
+	return t.call(ctx, "DocumentService/GetDocument", &granaryv1.GetDocumentRequest{Name: t.documentName(rand.IntN(t.documents))}, nil)
 }
 
-func (l *mixedLoad) list(ctx context.Context, m *member, t clusterTenant) error {
-	return l.client.call(ctx, m, t.fleetKB, "DocumentService/ListDocuments", "",
-		&granaryv1.ListDocumentsRequest{Parent: t.name, PageSize: 20}, &granaryv1.ListDocumentsResponse{})
+func (l *mixedLoad) list(ctx context.Context, t clusterTenant) error {
+	return t.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: t.kb, PageSize: 20}, nil)
 }
 
-func (l *mixedLoad) upload(ctx context.Context, m *member, t clusterTenant) error {
+func (l *mixedLoad) upload(ctx context.Context, t clusterTenant) error {
 	n := int(l.serial.Add(1))
-	id := fmt.Sprintf("new-%d", n)
-	if err := l.client.upload(ctx, m, t.fleetKB, id, l.corpus.document(n, n*clusterDocument+uploadChunks)); err != nil {
+	if err := t.addMarkdown(ctx, n, l.corpus.document(n, n*clusterDocument+uploadChunks)); err != nil {
 		return err
 	}
 	select {
-	case l.uploaded <- uploaded{t, id}:
+	case l.uploaded <- uploaded{t.api, n}:
 	default:
 	}
 	return nil
@@ -88,14 +89,13 @@ func (l *mixedLoad) upload(ctx context.Context, m *member, t clusterTenant) erro
 
 // delete removes the oldest uploaded document. It uploads one instead while few are waiting,
 // so that a document is processed before it is deleted.
-func (l *mixedLoad) delete(ctx context.Context, m *member, t clusterTenant) error {
+func (l *mixedLoad) delete(ctx context.Context, t clusterTenant) error {
 	if len(l.uploaded) < 2*saturation {
-		return l.upload(ctx, m, t)
+		return l.upload(ctx, t)
 	}
 	doc := <-l.uploaded
-	name := fmt.Sprintf("knowledgeBases/%s/documents/%s", doc.owner.name, doc.id)
-	return l.client.call(ctx, m, doc.owner.fleetKB, "DocumentService/DeleteDocument", "",
-		&granaryv1.DeleteDocumentRequest{Name: name}, &emptypb.Empty{})
+	doc.owner.address = t.address
+	return doc.owner.remove(ctx, doc.n)
 }
 
 // send makes one random request, and returns the index of its operation.
@@ -106,15 +106,18 @@ func (l *mixedLoad) send(ctx context.Context) (int, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return i, l.operations[i].call(ctx, l.fleet.members[rand.IntN(clusterNodes)], l.tenants[rand.IntN(len(l.tenants))])
+	t := l.tenants[rand.IntN(len(l.tenants))]
+	t.address, t.retryFor = l.fleet.members[rand.IntN(clusterNodes)].address, 0
+	return i, l.operations[i].call(ctx, t)
 }
 
 // searchEach searches each tenant once, two at a time, and returns the latencies.
 func (l *mixedLoad) searchEach(ctx context.Context) ([]time.Duration, error) {
 	took := make([]time.Duration, len(l.tenants))
 	return took, inParallel(2, len(took), func(i int) error {
-		start := time.Now()
-		err := retry(ctx, func() error { return l.searchBy(byBoth)(ctx, l.fleet.members[i%clusterNodes], l.tenants[i]) })
+		t, start := l.tenants[i], time.Now()
+		t.api = t.at(l.fleet.members[i%clusterNodes])
+		err := l.searchBy(byBoth)(ctx, t)
 		took[i] = time.Since(start)
 		return err
 	})
@@ -138,7 +141,7 @@ func (l *mixedLoad) saturate(ctx context.Context, lasts time.Duration) (float64,
 	workers.Wait()
 	for range len(l.uploaded) {
 		doc := <-l.uploaded
-		if err := l.client.awaitDocument(ctx, l.fleet.members[0], doc.owner.fleetKB, doc.id); err != nil {
+		if err := doc.await(ctx); err != nil {
 			return 0, err
 		}
 		l.uploaded <- doc
@@ -155,7 +158,7 @@ func (l *mixedLoad) offer(ctx context.Context, rate float64, lasts time.Duration
 	start := time.Now()
 	for offset := time.Duration(0); offset < lasts; offset += time.Duration(rand.ExpFloat64() / rate * float64(time.Second)) {
 		due := start.Add(offset)
-		if pause(ctx, time.Until(due)) != nil {
+		if ctxtime.Sleep(ctx, time.Until(due)) != nil {
 			break
 		}
 		requests.Go(func() {

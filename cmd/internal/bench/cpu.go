@@ -76,13 +76,12 @@ func hostTime() time.Duration {
 	return sum
 }
 
-// quantile gives the value below which a share p of the durations lies.
-func quantile(d []time.Duration, p float64) time.Duration {
-	if len(d) == 0 {
+// quantile returns the value below which a share p of the values lies.
+func quantile[T ~int64](values []T, p float64) T {
+	if len(values) == 0 {
 		return 0
 	}
-	d = slices.Sorted(slices.Values(d))
-	return d[min(len(d)-1, int(p*float64(len(d))))]
+	return slices.Sorted(slices.Values(values))[min(len(values)-1, int(p*float64(len(values))))]
 }
 
 // heap is the live Go heap.
@@ -141,15 +140,25 @@ func costOfChildren() (c workCost) {
 
 // add adds a process with its children that have ended.
 func (c *workCost) add(pid string) {
-	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-	if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > 14 {
-		for _, field := range fields[11:15] { // utime, stime, cutime, cstime
-			n, _ := strconv.ParseInt(field, 10, 64)
-			c.cpu += time.Duration(n) * tick
-		}
-	}
+	c.cpu += cpuFromStat(pid, true)
 	counters, _ := os.ReadFile("/proc/" + pid + "/io")
 	var read, written int64
 	_, _ = fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d", &read, &written) // 0 if it has just ended
 	c.written += written
+}
+
+func times[T ~int64 | ~float64](a, b T) string { return fmt.Sprintf("%.2f ×", float64(a)/float64(b)) }
+
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+
+// cpuFromStat returns the CPU time of a process's children that have exited, and optionally its own. It is zero without /proc.
+func cpuFromStat(pid string, own bool) (used time.Duration) {
+	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+	for i, field := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) {
+		if i == 13 || i == 14 || own && (i == 11 || i == 12) { // cutime, cstime; utime, stime
+			n, _ := strconv.ParseInt(field, 10, 64)
+			used += time.Duration(n) * tick
+		}
+	}
+	return used
 }

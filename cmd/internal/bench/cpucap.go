@@ -40,12 +40,6 @@ func newCPUCap(name string) (*cpuCap, error) {
 	return nil, errNoCap
 }
 
-// canCap tells whether groups can be made.
-func canCap() bool {
-	c, err := newCPUCap(fmt.Sprintf("granary-bench-%d", os.Getpid()))
-	return err == nil && c.remove() == nil
-}
-
 func (c *cpuCap) limitFile() string {
 	if c.unified {
 		return "cpu.max"

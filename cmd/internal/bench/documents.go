@@ -1,21 +1,15 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"google.golang.org/protobuf/types/known/emptypb"
-
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -26,58 +20,38 @@ type documentsBench struct {
 	reindex            bool
 
 	corpus *corpus
-	given  *givenVectors
-	server *engineServer
+	env    *env
+	fleet  *fleet // nil with the embedded store
+	server *server
 	slow   slowMessages
-	size   func() (int64, error) // of the store
-	asked  int                   // questions so far; none is repeated, because results are cached
+	asked  int // questions so far; none is repeated, because results are cached
 }
 
-func measureDocuments(ctx context.Context, args []string) (err error) {
-	b := &documentsBench{corpus: newCorpus(1, 5, false), given: newGivenVectors()}
-	flags := flag.NewFlagSet("documents", flag.ContinueOnError)
-	granary := flags.String("granary", "bin/granary", "the program")
-	flags.IntVar(&b.documents, "documents", 50_000, "records to import; a multiple of 10,000")
-	flags.IntVar(&b.singles, "singles", 5000, "documents to add with one call each")
-	flags.StringVar(&b.python, "python", "", "a Python with tools/peers/requirements.txt; without it, only Granary is measured")
-	flags.StringVar(&b.store, "store", "embedded", "embedded or postgres")
-	flags.BoolVar(&b.reindex, "reindex", false, "also measure a reindex with its promotion and rollback")
-	keep := flags.String("keep", "", "a folder that keeps the embedded store; a later run with it skips the import")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
+func documentsMode(fs *flag.FlagSet) measurement {
+	b := &documentsBench{corpus: newCorpus(1, 5, false)}
+	fs.IntVar(&b.documents, "documents", 50_000, "records to import; a multiple of 10,000")
+	fs.IntVar(&b.singles, "singles", 5000, "documents to add with one call each")
+	fs.StringVar(&b.python, "python", "", pythonUsage)
+	fs.StringVar(&b.store, "store", "embedded", "embedded or postgres")
+	fs.BoolVar(&b.reindex, "reindex", false, "also measure a reindex with its promotion and rollback")
+	return b.run
+}
+
+func (b *documentsBench) run(ctx context.Context, e *env) (err error) {
 	if b.documents%(10*importBatch) != 0 {
 		return errors.New("-documents must be a multiple of 10,000")
 	}
+	b.env, b.server = e, e.newServer("granary", e.embedding)
 	if b.store == "postgres" {
-		return onPostgres(ctx, *granary, "", func(s *engineServer, db *pgx.Conn) error {
-			b.size = func() (n int64, err error) {
-				err = db.QueryRow(ctx, `SELECT pg_database_size(current_database())`).Scan(&n)
-				return n, err
-			}
-			return b.run(ctx, s)
-		})
+		if b.fleet, err = e.newFleet(ctx, "documents", e.embedding, defaultWAL()...); err != nil {
+			return err
+		}
+		b.server = b.fleet.add()
 	}
-	dir, err := os.MkdirTemp("", "granary-documents-*")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	b.size = func() (int64, error) { return b.server.onDisk() }
-	service := httptest.NewServer(b.given)
-	defer service.Close()
-	return b.run(ctx, &engineServer{granary: *granary, dir: filepath.Join(cmp.Or(*keep, dir), "granary"),
-		settings: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n", service.URL, dims)})
-}
-
-func (b *documentsBench) run(ctx context.Context, s *engineServer) error {
-	b.server, s.log = s, &b.slow
-	defer s.stop()
-	create := func(ctx context.Context) error {
-		return s.call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"}, &granaryv1.CreateKnowledgeBaseResponse{})
-	}
-	steps := []func(context.Context) error{s.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.changeAll, b.failOver, b.runPeer}
-	if _, err := os.Stat(s.dir); err == nil {
+	b.server.log = &b.slow
+	create := func(ctx context.Context) error { return b.server.create(ctx) }
+	steps := []func(context.Context) error{b.server.start, create, b.load, b.restart, b.search, b.erase, b.addSingles, b.changeAll, b.failOver, b.runPeer}
+	if b.server.hasData() {
 		steps = steps[3:]
 	}
 	if b.documents == 0 {
@@ -101,7 +75,7 @@ func (b *documentsBench) row(workload, format string, args ...any) {
 // settled returns what work costs, with everything that the server does by itself afterwards.
 func (b *documentsBench) settled(ctx context.Context, work func() error) (workCost, error) {
 	before := costOfChildren()
-	err := errors.Join(work(), b.server.calm(ctx))
+	err := errors.Join(work(), b.server.awaitIdle(ctx))
 	return costOfChildren().since(before), err
 }
 
@@ -124,7 +98,7 @@ func (b *documentsBench) load(ctx context.Context) error {
 			for n := from; n < from+importBatch; n++ {
 				r.Records = append(r.Records, &granaryv1.Record{DocumentId: fmt.Sprint("d", n), Text: b.corpus.passage(n), Metadata: recordMetadata(n)})
 			}
-			if err := b.server.call(ctx, "DocumentService/BatchUpsertDocuments", r, new(granaryv1.BatchUpsertDocumentsResponse)); err != nil {
+			if err := b.server.call(ctx, "DocumentService/BatchUpsertDocuments", r, nil); err != nil {
 				return err
 			}
 			if from%(b.documents/10) == b.documents/20/importBatch*importBatch {
@@ -151,14 +125,16 @@ func (b *documentsBench) load(ctx context.Context) error {
 		return err
 	}
 	b.row("P15: an upload during the import", "found by keyword after %s, at most %s", ms(quantile(uploads, 0.5)), ms(slices.Max(uploads)))
-	size, err := b.size()
+	size, err := b.server.onDisk()
+	if b.fleet != nil {
+		size, _, err = b.fleet.size(ctx)
+	}
 	b.row("P15: import", "%.0f documents per CPU second; the last tenth at %.2f of the first; %s; stored %s",
 		float64(b.documents)/total.cpu.Seconds(), float64(tenths[1].since(tenths[0]).cpu)/float64(tenths[10].since(tenths[9]).cpu), total, megabytes(size))
 	return err
 }
 
 func (b *documentsBench) addSingles(ctx context.Context) error {
-	const connections = 16
 	k, err := b.server.state(ctx)
 	if err != nil || b.singles == 0 {
 		return err
@@ -166,9 +142,7 @@ func (b *documentsBench) addSingles(ctx context.Context) error {
 	total, err := b.settled(ctx, func() error {
 		err := inParallel(connections, b.singles, func(i int) error {
 			n := b.documents + i
-			return b.server.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("single", k.GetRevision(), "-", i), MediaType: "text/plain", Metadata: recordMetadata(n)},
-				Source: &granaryv1.CreateDocumentRequest_Text{Text: b.corpus.passage(n)}}, new(granaryv1.CreateDocumentResponse))
+			return b.server.add(ctx, &granaryv1.DocumentSpec{DocumentId: fmt.Sprint("single", k.GetRevision(), "-", i), MediaType: "text/plain", Metadata: recordMetadata(n)}, b.corpus.passage(n))
 		})
 		if err != nil {
 			return err
@@ -188,18 +162,16 @@ func (b *documentsBench) ask(ctx context.Context, filter string) error {
 // restart stops the server, unless it was killed, and measures its next start.
 func (b *documentsBench) restart(ctx context.Context) error {
 	s := b.server
-	s.stop()
-	if err := s.start(ctx); err != nil {
+	if err := s.restart(ctx); err != nil {
 		return err
 	}
 	began := time.Now()
 	err := b.ask(ctx, "")
 	waited := time.Since(began)
 	first, _ := s.cpu()
-	err = errors.Join(err, s.calm(ctx))
+	err = errors.Join(err, s.awaitIdle(ctx))
 	all, _ := s.cpu()
-	memory, _ := s.resident()
-	b.row("P16: start", "first hit after %.1f CPU s and %.1f s, idle after %.1f; %s resident; peak so far %s", first.Seconds(), waited.Seconds(), all.Seconds(), memory, megabytes(s.peak))
+	b.row("P16: start", "first hit after %.1f CPU s and %.1f s, idle after %.1f; %s resident; peak so far %s", first.Seconds(), waited.Seconds(), all.Seconds(), s.resident(), megabytes(s.peak))
 	return err
 }
 
@@ -214,7 +186,7 @@ func (b *documentsBench) search(ctx context.Context) error {
 	}
 	const rare, common = `metadata.team = "t7"`, `metadata.status = "open"`
 	list := func(order string) error {
-		return b.server.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20}, new(granaryv1.ListDocumentsResponse))
+		return b.server.call(ctx, "DocumentService/ListDocuments", &granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20}, nil)
 	}
 	return errors.Join(b.recall(ctx),
 		measure("hybrid search", searchRounds, func() error { return b.ask(ctx, "") }),
@@ -227,16 +199,12 @@ func (b *documentsBench) search(ctx context.Context) error {
 // recall compares semantic search with an exact search for the query as it was typed. Typo tolerance embeds
 // another text if the records lack a word, so only the figure without it is that of the index.
 func (b *documentsBench) recall(ctx context.Context) (err error) {
-	exact := newTruth(b.given, b.corpus, b.documents, func(int) bool { return true })
+	exact := newTruth(b.env.given, b.corpus, b.documents, func(int) bool { return true })
 	var recall [2]float64
 	for i := 0; i < len(recall) && err == nil; i++ {
 		config := &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(), TypoTolerance: new(i == 0)}
-		recall[i], err = exact.recall(func(q string) (texts []string, err error) {
-			r, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: q, Retrieval: config})
-			for _, h := range r.GetHits() {
-				texts = append(texts, h.GetText())
-			}
-			return texts, err
+		recall[i], err = exact.recall(func(q string) ([]string, error) {
+			return textsOf(b.server.search(ctx, &granaryv1.SearchRequest{Query: q, Retrieval: config}))
 		})
 	}
 	b.row("P16: semantic search", "recall@10 %.3f; %.3f without typo tolerance", recall[0], recall[1])
@@ -244,40 +212,37 @@ func (b *documentsBench) recall(ctx context.Context) (err error) {
 }
 
 func (b *documentsBench) erase(ctx context.Context) error {
-	remove := func(n int) error {
-		n += rand.IntN(importBatch) // a kept store lacks those of earlier runs
-		return b.server.call(ctx, "DocumentService/DeleteDocument", &granaryv1.DeleteDocumentRequest{Name: fmt.Sprint("knowledgeBases/kb/documents/d", n)}, new(emptypb.Empty))
-	}
+	remove := func(n int) error { return b.server.remove(ctx, n+rand.IntN(importBatch)) } // a kept store lacks those of earlier runs
 	for i, name := range []string{"the first erasure after a start", "a later erasure"} {
-		total, err := b.settled(ctx, func() error { return errors.Join(remove(b.documents/(i+2)), pause(ctx, 3*time.Second)) })
+		total, err := b.settled(ctx, func() error { return errors.Join(remove(b.documents/(i+2)), ctxtime.Sleep(ctx, 3*time.Second)) })
 		if b.row("P17: "+name, "%s", total); err != nil {
 			return err
 		}
 	}
 	note("The next start follows a deletion and kill -9.")
-	if err := errors.Join(remove(b.documents/4), pause(ctx, time.Second), b.server.cmd.Process.Kill()); err != nil {
+	if err := errors.Join(remove(b.documents/4), ctxtime.Sleep(ctx, time.Second)); err != nil {
 		return err
 	}
+	b.server.kill()
 	return b.restart(ctx)
 }
 
 // runPeer gives LanceDB the same records, with the vectors in JSON as the embedding service sends them.
-func (b *documentsBench) runPeer(ctx context.Context) (err error) {
+func (b *documentsBench) runPeer(ctx context.Context) error {
 	if b.server.stop(); b.python == "" {
 		return nil
 	}
-	peer := new(lancePeer)
-	if err := peer.launch(ctx, b.python, b.server.dir+"-lancedb"); err != nil {
+	peer, err := b.env.startLanceDB(ctx, b.python)
+	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, peer.stop()) }()
 	var load time.Duration
 	for from, step := 0, 10*importBatch; from < b.documents; from += step {
 		texts, metadata := make([]string, step), make([]map[string]string, step)
 		for i := range texts {
 			texts[i], metadata[i] = b.corpus.passage(from+i), recordMetadata(from+i)
 		}
-		cpu, err := peer.ask(b.given, "add", texts, metadata...)
+		cpu, err := peer.ask("add", texts, metadata...)
 		if load += cpu; err != nil {
 			return err
 		}
@@ -286,9 +251,9 @@ func (b *documentsBench) runPeer(ctx context.Context) (err error) {
 	for i := range questions {
 		questions[i] = b.corpus.question(i, b.documents)
 	}
-	indexing, err := peer.ask(b.given, "index", nil)
-	_, warmErr := peer.ask(b.given, "search", questions[searchRounds:])
-	searching, searchErr := peer.ask(b.given, "search", questions[:searchRounds])
+	indexing, err := peer.ask("index", nil)
+	_, warmErr := peer.ask("search", questions[searchRounds:])
+	searching, searchErr := peer.ask("search", questions[:searchRounds])
 	b.row("P15, P16: LanceDB", "%.0f documents per CPU second; hybrid search %s CPU", float64(b.documents)/(load+indexing).Seconds(), ms(searching/searchRounds))
 	return errors.Join(err, warmErr, searchErr)
 }

@@ -5,12 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"regexp"
-	"strings"
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -49,42 +48,33 @@ func (s *slowMessages) take() (took []time.Duration) {
 // uploadAndFind adds a document, and returns how long it takes until a keyword search finds it.
 func (b *documentsBench) uploadAndFind(ctx context.Context, n int) (time.Duration, error) {
 	began, word := time.Now(), fmt.Sprint(7_000_000+n)
-	err := b.server.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-		Spec: &granaryv1.DocumentSpec{KnowledgeBase: "kb", MediaType: "text/plain"}, Source: &granaryv1.CreateDocumentRequest_Text{Text: "Invoice " + word}},
-		new(granaryv1.CreateDocumentResponse))
+	err := b.server.add(ctx, &granaryv1.DocumentSpec{MediaType: "text/plain"}, "Invoice "+word)
 	search := &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: word, Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()}}
 	for found := new(granaryv1.SearchResponse); err == nil && len(found.GetHits()) == 0; {
-		err = errors.Join(pause(ctx, 10*time.Millisecond), b.server.call(ctx, "SearchService/Search", search, found))
+		err = errors.Join(ctxtime.Sleep(ctx, 10*time.Millisecond), b.server.call(ctx, "SearchService/Search", search, found))
 	}
 	return time.Since(began), err
 }
 
 // failOver adds a second node, kills the one that has the knowledge base, and searches through the other.
 func (b *documentsBench) failOver(ctx context.Context) error {
-	if b.store != "postgres" {
+	if b.fleet == nil {
 		return nil
 	}
-	gossip, _ := freeAddress(ctx) // the server reports an empty address
-	actors, _ := freeAddress(ctx)
-	shared, _, _ := strings.Cut(b.server.settings, "cluster:")
-	owner, other := b.server, &engineServer{granary: b.server.granary, dir: b.server.dir + "2",
-		settings: shared + fmt.Sprintf("node: second\ncluster: {gossip: %q, actors: %q}\n", gossip, actors)}
-	defer other.stop()
-	if err := exec.CommandContext(ctx, "cp", "-a", owner.dir, other.dir).Run(); err != nil { // its keys, with their permissions
-		return err
-	}
+	owner, other := b.server, b.fleet.add()
 	if err := other.start(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(pause(ctx, 10*time.Second), b.ask(ctx, "")); err != nil {
+	if err := errors.Join(ctxtime.Sleep(ctx, 10*time.Second), b.ask(ctx, "")); err != nil {
 		return err
 	}
-	if memory, _ := other.resident(); memory.own > 50e6+500*int64(b.documents) { // it has moved
+	if other.resident().own > 50e6+500*int64(b.documents) { // it has moved
 		owner, other = other, owner
 	}
 	began := time.Now()
 	b.server = other
-	err := errors.Join(owner.cmd.Process.Kill(), b.ask(ctx, ""))
+	owner.kill()
+	err := b.ask(ctx, "")
 	b.row("P16: failover", "first hit %.1f s after kill -9 of its node", time.Since(began).Seconds())
 	return err
 }

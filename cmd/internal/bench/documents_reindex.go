@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -17,21 +18,19 @@ func (b *documentsBench) changeAll(ctx context.Context) error {
 	if !b.reindex {
 		return nil
 	}
-	call := func(method string, in, out proto.Message) func() error {
-		return func() error { return b.server.call(ctx, "KnowledgeBaseService/"+method, in, out) }
+	call := func(method string, in proto.Message) func() error {
+		return func() error { return b.server.call(ctx, "KnowledgeBaseService/"+method, in, nil) }
 	}
 	steps := []struct {
 		name string
 		run  func() error
 	}{
 		{"a retention", call("UpdateKnowledgeBase", &granaryv1.UpdateKnowledgeBaseRequest{UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"retention"}},
-			KnowledgeBase: &granaryv1.KnowledgeBase{Name: "kb", Retention: &granaryv1.Retention{MaxAge: durationpb.New(10_000 * time.Hour)}}},
-			new(granaryv1.UpdateKnowledgeBaseResponse))},
+			KnowledgeBase: &granaryv1.KnowledgeBase{Name: "kb", Retention: &granaryv1.Retention{MaxAge: durationpb.New(10_000 * time.Hour)}}})},
 		{"a reindex", func() error { return b.reindexAndHold(ctx) }},
-		{"its promotion", call("PromoteRebuild", &granaryv1.PromoteRebuildRequest{Name: "kb"}, new(granaryv1.PromoteRebuildResponse))},
-		{"its rollback", call("RollBackKnowledgeBase", &granaryv1.RollBackKnowledgeBaseRequest{Name: "kb"}, new(granaryv1.RollBackKnowledgeBaseResponse))},
-		{"its cancellation", call("ControlRebuild", &granaryv1.ControlRebuildRequest{Name: "kb", Action: granaryv1.RebuildAction_REBUILD_ACTION_CANCEL},
-			new(granaryv1.ControlRebuildResponse))},
+		{"its promotion", call("PromoteRebuild", &granaryv1.PromoteRebuildRequest{Name: "kb"})},
+		{"its rollback", call("RollBackKnowledgeBase", &granaryv1.RollBackKnowledgeBaseRequest{Name: "kb"})},
+		{"its cancellation", call("ControlRebuild", &granaryv1.ControlRebuildRequest{Name: "kb", Action: granaryv1.RebuildAction_REBUILD_ACTION_CANCEL})},
 	}
 	for _, step := range steps {
 		var took time.Duration
@@ -49,13 +48,12 @@ func (b *documentsBench) changeAll(ctx context.Context) error {
 }
 
 func (b *documentsBench) reindexAndHold(ctx context.Context) error {
-	err := b.server.call(ctx, "KnowledgeBaseService/RebuildKnowledgeBase", &granaryv1.RebuildKnowledgeBaseRequest{Name: "kb", Rechunk: true, Hold: true},
-		new(granaryv1.RebuildKnowledgeBaseResponse))
+	err := b.server.call(ctx, "KnowledgeBaseService/RebuildKnowledgeBase", &granaryv1.RebuildKnowledgeBaseRequest{Name: "kb", Rechunk: true, Hold: true}, nil)
 	isReady := func(g *granaryv1.Generation) bool {
 		return g.GetState() == granaryv1.GenerationState_GENERATION_STATE_READY
 	}
 	for k := new(granaryv1.KnowledgeBase); err == nil && !slices.ContainsFunc(k.GetGenerations(), isReady); {
-		if err = pause(ctx, time.Second); err == nil {
+		if err = ctxtime.Sleep(ctx, time.Second); err == nil {
 			k, err = b.server.state(ctx)
 		}
 	}

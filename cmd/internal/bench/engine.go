@@ -5,106 +5,59 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/internal/ctxtime"
 )
 
 // serviceModel stands for an external embedding service, which this program plays.
 const serviceModel = "service"
 
-// engineFlags are those of bench engine.
-type engineFlags struct {
-	granary, sizes, data, settings, model string
-	perDoc, sentences, questions          int
-	peerUpTo, recallTo                    int
-	memory                                int64
-	idle                                  time.Duration
-}
-
-// engineBench is what all sizes share.
-type engineBench struct {
-	engineFlags
-	corpus *corpus
-	given  *givenVectors
-	asked  atomic.Int64 // questions so far: none is asked twice
-}
-
-// engine measures one large knowledge base through the API of the real program (P9).
-func engine(ctx context.Context, args []string) (err error) {
-	b := &engineBench{given: newGivenVectors()}
-	if err := b.parse(args); err != nil {
-		return err
-	}
-	if b.data == "" {
-		if b.data, err = os.MkdirTemp("", "granary-engine-*"); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(b.data)) }()
-	}
-	service := httptest.NewServer(b.given)
-	defer service.Close()
-	b.corpus = newCorpus(b.perDoc, b.sentences, b.model != serviceModel)
-	embedding, ok := map[string]string{
-		serviceModel: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}", service.URL, dims),
-		"builtin":    "embedding: {provider: builtin}",
-		"first":      "embedding: {second_model: none}",
-	}[b.model]
-	if !ok {
-		return fmt.Errorf("-model: %q is not service, builtin or first", b.model)
-	}
-	comma := func(r rune) bool { return r == ',' }
-	for size := range strings.FieldsFuncSeq(b.sizes, comma) {
-		chunks, err := strconv.Atoi(size)
-		if err != nil || chunks < 100 {
-			return fmt.Errorf("-chunks: %q is no number from 100 on", size)
-		}
-		if err := b.on(embedding, chunks).measure(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (f *engineFlags) parse(args []string) error {
-	fs := flag.NewFlagSet("engine", flag.ContinueOnError)
-	fs.StringVar(&f.granary, "granary", "bin/granary", "the program")
-	fs.StringVar(&f.sizes, "chunks", "1000,10000", "sizes of the knowledge base")
-	fs.IntVar(&f.perDoc, "per-document", 5, "chunks of a document; with 1000 the ingest is quickest")
-	fs.IntVar(&f.sentences, "sentences", 8, "of 14 words, in a chunk; fewer make the ingest quicker")
-	fs.StringVar(&f.model, "model", serviceModel, "service (a simulated embedding service), builtin (both built-in models) or first (no rescoring model)")
-	fs.IntVar(&f.questions, "questions", 1000, "for each figure; a quarter of them one at a time")
-	fs.StringVar(&f.data, "data", "", "a folder that is kept: what is in it is not ingested again")
-	fs.Int64Var(&f.memory, "memory", 0, "MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
-	fs.StringVar(&f.settings, "settings", "", "more of the server's settings, in YAML")
-	fs.DurationVar(&f.idle, "idle", 0, "to wait before memory is read")
-	fs.IntVar(&f.recallTo, "recall-up-to", 100_000, "the largest size at which recall is measured")
-	fs.IntVar(&f.peerUpTo, "peer-up-to", 0, "the largest size at which pgvector is measured, too")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	if f.perDoc < 1 || f.perDoc > 4000 || f.sentences < 1 || f.sentences > 8 || f.questions < 4 {
-		return errors.New("-per-document is 1 to 4000, -sentences 1 to 8, and -questions at least 4")
-	}
-	return nil
-}
-
 // engineRun is one knowledge base of a size.
 type engineRun struct {
-	*engineBench
-	server *engineServer
+	*env
+	model                        string
+	perDoc, sentences, questions int
+	peerUpTo, recallTo           int
+	idle                         time.Duration
+
+	corpus *corpus
+	server *server
 	chunks int
+	asked  *atomic.Int64 // questions so far: none is asked twice
 }
 
-func (b *engineBench) on(settings string, chunks int) engineRun {
-	s := &engineServer{granary: b.granary, settings: settings + "\n" + b.settings + "\n", memory: b.memory * 1e6}
-	s.dir = filepath.Join(b.data, fmt.Sprintf("%s-%d-%d-%d", b.model, chunks, b.perDoc, b.sentences))
-	return engineRun{engineBench: b, server: s, chunks: chunks}
+// engineMode measures one large knowledge base through the API of the real program (P9).
+func engineMode(fs *flag.FlagSet) measurement {
+	var r engineRun
+	var sizes []int
+	intsVar(fs, &sizes, "chunks", []int{1000, 10_000}, 100, "sizes of the knowledge base")
+	intVar(fs, &r.perDoc, "per-document", 5, 1, "chunks of a document, up to 4000; with 1000 the ingest is quickest")
+	intVar(fs, &r.sentences, "sentences", 8, 1, "of 14 words in a chunk, up to 8; fewer make the ingest quicker")
+	fs.StringVar(&r.model, "model", serviceModel, "service (a simulated embedding service), builtin (both built-in models) or first (no rescoring model)")
+	intVar(fs, &r.questions, "questions", 1000, 4, "for each figure; a quarter of them one at a time")
+	memory := fs.Int64("memory", 0, "MB: sets GOMEMLIMIT as a container of that size would, and fails if more was ever resident")
+	settings := fs.String("settings", "", "more of the server's settings, in YAML")
+	fs.DurationVar(&r.idle, "idle", 0, "to wait before memory is read")
+	fs.IntVar(&r.recallTo, "recall-up-to", 100_000, "the largest size at which recall is measured")
+	fs.IntVar(&r.peerUpTo, "peer-up-to", 0, "the largest size at which pgvector is measured, too")
+	return func(ctx context.Context, e *env) error {
+		embedding := map[string]string{serviceModel: e.embedding, "builtin": "embedding: {provider: builtin}\n", "first": "embedding: {second_model: none}\n"}[r.model]
+		if embedding == "" {
+			return fmt.Errorf("-model: %q is not service, builtin or first", r.model)
+		}
+		r.env, r.corpus, r.asked = e, newCorpus(r.perDoc, r.sentences, r.model != serviceModel), new(atomic.Int64)
+		for _, r.chunks = range sizes {
+			r.server = e.newServer(fmt.Sprintf("%s-%d-%d-%d", r.model, r.chunks, r.perDoc, r.sentences), embedding+*settings+"\n")
+			r.server.memory = *memory * 1e6
+			if err := r.measure(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }
 
 func (r engineRun) row(what, figure, peer, ratio string) {
@@ -112,18 +65,10 @@ func (r engineRun) row(what, figure, peer, ratio string) {
 		fmt.Sprintf("model: %s, %d chunks of %d words a document; %s", r.model, r.perDoc, r.sentences*sentenceWords, machine()))
 }
 
-func (r engineRun) kept() bool {
-	_, err := os.Stat(r.server.dir)
-	return err == nil
-}
-
-func times[T ~int64 | ~float64](a, b T) string { return fmt.Sprintf("%.2f ×", float64(a)/float64(b)) }
-
 func (r engineRun) measure(ctx context.Context) (err error) {
 	s := r.server
-	defer s.stop()
 	var ingested resident
-	if !r.kept() {
+	if !s.hasData() {
 		if ingested, err = r.ingest(ctx); err != nil {
 			return err
 		}
@@ -189,10 +134,8 @@ func (r engineRun) atRest(ctx context.Context) (resident, error) {
 	for i := 0; i < 20 && err == nil; i++ {
 		_, err = r.server.search(ctx, r.request(byBoth))
 	}
-	if err := errors.Join(err, r.server.calm(ctx), pause(ctx, r.idle)); err != nil {
-		return resident{}, err
-	}
-	return r.server.resident()
+	err = errors.Join(err, r.server.awaitIdle(ctx), ctxtime.Sleep(ctx, r.idle))
+	return r.server.resident(), err
 }
 
 // firstAnswer starts the server a few times, and asks it before anything else has woken the knowledge base.
@@ -200,8 +143,7 @@ func (r engineRun) firstAnswer(ctx context.Context) error {
 	const goal, starts = 200 * time.Millisecond, 5
 	var took, cpu []time.Duration
 	for range starts {
-		r.server.stop()
-		if err := r.server.start(ctx); err != nil {
+		if err := r.server.restart(ctx); err != nil {
 			return err
 		}
 		first, err := underLoad(1, 1, r.server.cpu, func() error {

@@ -4,40 +4,39 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 
-	"google.golang.org/protobuf/proto"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// light makes calls as load generators do: requests are written before the clock starts, and one
-// goroutine sends and reads on each connection. Go's own client takes more of the cores that it
-// shares with the server.
-func (s *engineServer) light(ctx context.Context, method string, n int, next func() proto.Message) (loaded, error) {
-	requests := make(chan []byte, n)
-	for range n {
-		r, err := s.request(ctx, method, next())
+// together searches on all connections as load generators do: requests are written before the clock
+// starts, one goroutine sends and reads on each connection, and responses are not decoded. Go's own
+// client takes more of the cores that it shares with the server.
+func (r engineRun) together(ctx context.Context, caller api, mode granaryv1.SearchMode) (loaded, error) {
+	requests := make(chan []byte, r.questions)
+	for range r.questions {
+		req, err := caller.request(ctx, "SearchService/Search", r.request(mode))
 		if err != nil {
 			return loaded{}, err
 		}
 		var wire bytes.Buffer
-		if err := r.Write(&wire); err != nil {
+		if err := req.Write(&wire); err != nil {
 			return loaded{}, err
 		}
 		requests <- wire.Bytes()
 	}
-	lines := make(chan line, engineConnections)
-	for range engineConnections {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", s.address)
+	lines := make(chan line, connections)
+	for range connections {
+		c, err := new(net.Dialer).DialContext(ctx, "tcp", caller.address)
 		if err != nil {
 			return loaded{}, err
 		}
 		defer func() { _ = c.Close() }() //nolint:gocritic // all are in use until the end
 		lines <- line{c, bufio.NewReaderSize(c, 64<<10)}
 	}
-	return underLoad(engineConnections, n, s.cpu, func() error {
+	return underLoad(connections, r.questions, r.server.cpu, func() error {
 		l := <-lines
 		defer func() { lines <- l }()
 		return l.call(<-requests)
@@ -55,15 +54,9 @@ func (l line) call(request []byte) error {
 	if _, err := l.to.Write(request); err != nil {
 		return err
 	}
-	res, err := http.ReadResponse(l.from, nil)
+	res, err := http.ReadResponse(l.from, nil) //nolint:bodyclose // readResponse closes it
 	if err != nil {
 		return err
 	}
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		said, _ := io.ReadAll(res.Body)
-		return fmt.Errorf("%w: %s", errRefused, said)
-	}
-	_, err = io.Copy(io.Discard, res.Body)
-	return err
+	return readResponse(res, io.Discard)
 }

@@ -43,15 +43,11 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 		return nil
 	}
 	t := newTruth(r.given, r.corpus, r.chunks, func(int) bool { return true })
-	ours, err := r.nearest(t, r.server.cpu, func(question string) (texts []string, err error) {
+	ours, err := r.nearest(t, r.server.cpu, func(question string) ([]string, error) {
 		req := r.request(byVectors)
 		req.Query, req.Retrieval.Diversity = question, new(0.0)
 		req.Retrieval.TypoTolerance = new(false) // a corrected query has another vector than the truth was computed for
-		res, err := r.server.search(ctx, req)
-		for _, h := range res.GetHits() {
-			texts = append(texts, h.GetText())
-		}
-		return texts, err
+		return textsOf(r.server.search(ctx, req))
 	})
 	if err != nil {
 		return err

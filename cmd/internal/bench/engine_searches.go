@@ -6,12 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
-
-const engineConnections = 16
 
 const (
 	byWords   = granaryv1.SearchMode_SEARCH_MODE_KEYWORD
@@ -57,17 +53,12 @@ func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
 		Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10))}}
 }
 
-// together asks through all connections. Answers are not decoded: clients share the cores with the server.
-func (r engineRun) together(ctx context.Context, mode granaryv1.SearchMode, n int) (loaded, error) {
-	return r.server.light(ctx, "SearchService/Search", n, func() proto.Message { return r.request(mode) })
-}
-
 func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) error {
 	// The texts that a search shows stay in memory, so a server that has just started is slower.
 	var first, many loaded
 	for round := range 5 {
 		var err error
-		if many, err = r.together(ctx, mode, r.questions); err != nil {
+		if many, err = r.together(ctx, r.server.api, mode); err != nil {
 			return err
 		}
 		if round == 0 {
@@ -89,7 +80,7 @@ func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) erro
 		goal, ratio = "goal 2 ms CPU", times(many.cpu, 2*time.Millisecond)
 	}
 	r.row(modeNames[mode]+" search", fmt.Sprintf("%d connections: the first %d %s, the fifth %s; one: p50 %s, p99 %s, %s CPU",
-		engineConnections, r.questions, first, many, ms(one.p50), ms(one.p99), ms(one.cpu)), goal, ratio)
+		connections, r.questions, first, many, ms(one.p50), ms(one.p99), ms(one.cpu)), goal, ratio)
 	return r.steps(ctx, mode)
 }
 

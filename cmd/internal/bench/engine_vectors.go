@@ -21,6 +21,7 @@ const latentDims = 48
 type givenVectors struct {
 	directions [1 << 12][latentDims / 4]uint64
 	axes       [latentDims][dims / 4]uint64
+	onRequest  func(texts []string) // optional
 }
 
 const eachLane = 0x0001_0001_0001_0001
@@ -124,6 +125,9 @@ func (g *givenVectors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || len(asked.Input) == 0 {
 		http.Error(w, "no texts", http.StatusBadRequest)
 		return
+	}
+	if g.onRequest != nil {
+		g.onRequest(asked.Input)
 	}
 	b := append(make([]byte, 0, len(asked.Input)*dims*4), `{"data":[`...)
 	for i, text := range asked.Input {

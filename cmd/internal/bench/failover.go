@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
-	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -22,48 +22,32 @@ const (
 	betweenKill = 2 * time.Second
 )
 
-type failoverFlags struct {
-	binary string
-	sizes  []int
-	kills  int
-	kbs    int
-}
-
-// failover measures how long the knowledge bases of a killed node take no write
-// (P7): from the signal to the first acknowledged write of each, as its client sees it.
-func failover(ctx context.Context, args []string) error {
-	var f failoverFlags
-	fs := flag.NewFlagSet("failover", flag.ContinueOnError)
-	fs.StringVar(&f.binary, "granary", "bin/granary", "the program")
-	sizes := fs.String("sizes", "3,5", "sizes of clusters")
-	fs.IntVar(&f.kills, "kills", 10, "kills of each size")
-	fs.IntVar(&f.kbs, "kbs", 24, "knowledge bases, each with one client that writes")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	var err error
-	if f.sizes, err = sizesOf(*sizes, 1); err != nil {
-		return err
-	}
-	for _, n := range f.sizes {
-		if err := failoverOf(ctx, f, n); err != nil {
-			return fmt.Errorf("%d nodes: %w", n, err)
+// failoverMode measures how long the knowledge bases of a killed node take no write (P7): from the
+// signal to the first acknowledged write of each, as its client sees it.
+func failoverMode(fs *flag.FlagSet) measurement {
+	var sizes []int
+	intsVar(fs, &sizes, "sizes", []int{3, 5}, 1, "sizes of clusters")
+	kills := fs.Int("kills", 10, "kills of each size")
+	kbs := fs.Int("kbs", 24, "knowledge bases, each with one client that writes")
+	return func(ctx context.Context, e *env) error {
+		for _, n := range sizes {
+			if err := errors.Join(measureFailover(ctx, e, n, *kills, *kbs), e.cleanUp()); err != nil {
+				return fmt.Errorf("%d nodes: %w", n, err)
+			}
 		}
+		return nil
 	}
-	return nil
 }
 
-func failoverOf(ctx context.Context, f failoverFlags, n int) (err error) {
-	fl, err := newFleet(ctx, f.binary)
+func measureFailover(ctx context.Context, e *env, n, kills, knowledgeBases int) error {
+	fl, err := e.newFleet(ctx, fmt.Sprint("failover-", n), "")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, fl.close()) }()
-	if err := fl.grow(ctx, n, false); err != nil {
+	if err := fl.grow(ctx, n); err != nil {
 		return err
 	}
-	c := newFleetClient(fl)
-	kbs, err := fl.fill(ctx, c, f.kbs, 0)
+	kbs, err := fl.fill(ctx, knowledgeBases, 0)
 	if err != nil {
 		return err
 	}
@@ -72,11 +56,11 @@ func failoverOf(ctx context.Context, f failoverFlags, n int) (err error) {
 	writers := make([]*writer, len(kbs))
 	var all sync.WaitGroup
 	for i, kb := range kbs {
-		writers[i] = &writer{client: c, kb: kb, number: i}
+		writers[i] = &writer{api: kb, fleet: fl, number: i}
 		all.Go(func() { writers[i].run(writing) })
 	}
 	var each []time.Duration
-	for k := range f.kills {
+	for k := range kills {
 		took, err := killOne(ctx, fl, writers, k)
 		if err != nil {
 			stop()
@@ -88,27 +72,27 @@ func failoverOf(ctx context.Context, f failoverFlags, n int) (err error) {
 	}
 	stop()
 	all.Wait()
-	return failoverRow(ctx, f, n, fl, writers, each)
+	return failoverRow(ctx, kills, n, writers, each)
 }
 
 // killOne kills the node that owns most, waits until all its knowledge bases
 // take writes again, and brings it back.
 func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]time.Duration, error) {
-	if err := pause(ctx, betweenKill); err != nil {
+	if err := ctxtime.Sleep(ctx, betweenKill); err != nil {
 		return nil, err
 	}
 	v, err := fl.settle(ctx)
 	if err != nil {
 		return nil, err
 	}
-	place, err := protocol.NewPlacement(v, fl.tables)
+	place, err := protocol.NewPlacement(v, protocol.NewTables(protocol.DefaultTableConfig(), 2))
 	if err != nil {
 		return nil, err
 	}
 	victim := fl.members[round%len(fl.members)]
 	var lost []*writer
 	for _, w := range writers {
-		if owner, ok := place.Owner(w.kb.identity()); ok && owner.Name == victim.name {
+		if owner, ok := place.Owner(protocol.Identity{Kind: "kb", Tenant: w.tenant, ID: w.kb}); ok && owner.Name == victim.name() {
 			lost = append(lost, w)
 		}
 	}
@@ -122,7 +106,7 @@ func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]ti
 		}
 		took = append(took, first.Sub(at))
 	}
-	if err := fl.start(ctx, victim); err != nil {
+	if err := victim.start(ctx); err != nil {
 		return nil, err
 	}
 	_, err = fl.settle(ctx)
@@ -131,8 +115,8 @@ func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]ti
 
 // writer is the client of one knowledge base: it counts up in its description.
 type writer struct {
-	client *fleetClient
-	kb     fleetKB
+	api
+	fleet  *fleet
 	number int
 
 	mu        sync.Mutex
@@ -146,7 +130,7 @@ type writer struct {
 
 func (w *writer) run(ctx context.Context) {
 	for n := 1; ctx.Err() == nil && w.write(ctx, n); n++ {
-		_ = pause(ctx, thinkTime)
+		_ = ctxtime.Sleep(ctx, thinkTime)
 	}
 }
 
@@ -159,9 +143,9 @@ func (w *writer) write(ctx context.Context, n int) bool {
 	op, cancel := context.WithTimeout(ctx, operation)
 	defer cancel()
 	for try := 0; ; try++ {
-		m := w.client.fleet.members[(w.number+n+try)%len(w.client.fleet.members)]
+		m := w.fleet.members[(w.number+n+try)%len(w.fleet.members)]
 		sent := time.Now()
-		err := w.client.describe(op, m, w.kb, strconv.Itoa(n), key)
+		err := w.at(m).describe(op, strconv.Itoa(n), key)
 		w.mu.Lock()
 		if err == nil {
 			w.sent, w.acked, w.last = sent, time.Now(), n
@@ -174,7 +158,7 @@ func (w *writer) write(ctx context.Context, n int) bool {
 		if over {
 			return err == nil
 		}
-		_ = pause(op, tryAgain)
+		_ = ctxtime.Sleep(op, tryAgain)
 	}
 }
 
@@ -183,7 +167,7 @@ func (w *writer) await(ctx context.Context, after time.Time) (time.Time, error) 
 	var at time.Time
 	ctx, cancel := context.WithTimeout(ctx, 2*operation)
 	defer cancel()
-	err := w.client.fleet.await(ctx, w.kb.name+" to take a write", func() (bool, error) {
+	err := poll(ctx, pollEvery, func() (bool, error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		at = w.acked
@@ -194,17 +178,15 @@ func (w *writer) await(ctx context.Context, after time.Time) (time.Time, error) 
 
 // lost tells whether what was acknowledged last is not there.
 func (w *writer) lost(ctx context.Context) (bool, error) {
-	var out granaryv1.GetKnowledgeBaseResponse
-	err := w.client.call(ctx, w.client.fleet.members[0], w.kb, "KnowledgeBaseService/GetKnowledgeBase", "",
-		&granaryv1.GetKnowledgeBaseRequest{Name: w.kb.name}, &out)
+	k, err := w.at(w.fleet.members[0]).state(ctx)
 	if err != nil {
 		return false, err
 	}
-	n, err := strconv.Atoi(out.GetKnowledgeBase().GetDescription())
+	n, err := strconv.Atoi(k.GetDescription())
 	return n < w.last || n > w.attempted, err
 }
 
-func failoverRow(ctx context.Context, f failoverFlags, n int, fl *fleet, writers []*writer, each []time.Duration) error {
+func failoverRow(ctx context.Context, kills, n int, writers []*writer, each []time.Duration) error {
 	writes, lost := 0, 0
 	for _, w := range writers {
 		if w.broken != nil {
@@ -226,6 +208,6 @@ func failoverRow(ctx context.Context, f failoverFlags, n int, fl *fleet, writers
 	row(fmt.Sprintf("P7 kill −9 of one of %d nodes, first acknowledged write", n),
 		strings.Join([]string{"p50 " + seconds(.5), "p99 " + seconds(.99), "worst " + seconds(1)}, ", "), "goal p50 ≤ 3 s, p99 ≤ 6 s",
 		fmt.Sprintf("%.2f, %.2f", quantile(each, .5).Seconds()/3, quantile(each, .99).Seconds()/6),
-		fmt.Sprintf("%d kills, %d lost knowledge bases in all, %d writers; %d acknowledged writes, 0 lost; %s", f.kills, len(each), len(writers), writes, machine()))
+		fmt.Sprintf("%d kills, %d lost knowledge bases in all, %d writers; %d acknowledged writes, 0 lost; %s", kills, len(each), len(writers), writes, machine()))
 	return nil
 }

@@ -20,16 +20,17 @@ const (
 // fairness gives one knowledge base ten times the documents of the others of
 // its tenant, added first, and looks at who got what until the first of the
 // others has all of its documents: until then all of them wait for service.
-func fairness(ctx context.Context, embedder *fixedEmbedder) error {
+func fairness(ctx context.Context, e *env, embedder *fixedEmbedder) error {
 	slots := sched.NewScheduler(0)
 	open, err := occupy(ctx, slots)
 	if err != nil {
 		return err
 	}
 	f := &fairRun{served: make([]int, quietKBs+1), done: make(chan struct{})}
-	err = onNode(ctx, rigConfig{embedder: embedder, slots: slots, onEvent: f.event}, func(r *rig) error {
+	at := places(len(f.served), 1)
+	err = e.onNode(ctx, rigConfig{embedder: embedder, slots: slots, onEvent: f.event}, at, func(r *rig) error {
 		defer open()
-		if err := f.fill(ctx, r); err != nil {
+		if err := addUnevenly(ctx, r, at); err != nil {
 			return err
 		}
 		open()
@@ -72,30 +73,15 @@ func (f *fairRun) event(id journal.Identity, e journal.Event) {
 	}
 }
 
-// fill adds all documents, the noisy knowledge base's first.
-func (f *fairRun) fill(ctx context.Context, r *rig) error {
-	at := make([]place, len(f.served))
-	for i := range at {
-		at[i] = place{"tenant-0", fmt.Sprint("kb-", i)}
-	}
-	if err := r.createAll(ctx, at); err != nil {
-		return err
-	}
-	d := newDocuments(7, documentSize)
-	for i, p := range at {
-		texts := make([][]byte, quietDocs)
-		if i == 0 {
-			texts = make([][]byte, quietDocs*noisyFactor)
-		}
-		for j := range texts {
-			texts[j] = d.document(1000*i + j)
-		}
-		err := inParallel(uploaders, len(texts), func(j int) error {
-			return r.add(ctx, p.tenant, p.id, fmt.Sprintf("report-%d.md", j), texts[j])
-		})
-		if err != nil {
+// addUnevenly adds all documents, the noisy knowledge base's first.
+func addUnevenly(ctx context.Context, r *rig, at []place) error {
+	d, n := newDocuments(7, documentSize), quietDocs*noisyFactor
+	for _, p := range at {
+		texts := d.many(n)
+		if err := inParallel(connections, n, func(j int) error { return r.add(ctx, p, j, texts[j]) }); err != nil {
 			return err
 		}
+		n = quietDocs
 	}
 	return nil
 }

@@ -5,234 +5,132 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
-	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"syscall"
+	"slices"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
 	"granary.dev/granary/cluster/protocol"
-	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/internal/childproc"
-	"granary.dev/granary/internal/ctxtime"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/pgtest"
 	"granary.dev/granary/storage/postgres"
 )
 
-// fleet is a private PostgreSQL and some processes of the real program, all on
-// loopback addresses.
+// fleet is a private PostgreSQL and the servers that share it, all on loopback addresses.
 type fleet struct {
-	binary, dir string
-	kept        bool     // dir outlives the fleet
-	flags       []string // more, for each node
-	pg          *pgtest.Server
-	store       *postgres.Store // to look at the view
-	tables      *protocol.Tables
-	members     []*member
-	authority   *auth.Authority
+	env            *env
+	name, settings string
+	pg             *pgtest.Server
+	db             *pgx.Conn
+	store          *postgres.Store // reads the view
+	members        []*server
 }
 
-// member is one node's place; its name, addresses and data outlive its processes.
-type member struct {
-	name, api, gossip string
-	args              []string
-	log               string
-	cap               *cpuCap            // nil: not capped
-	process           *childproc.Process // nil: not running
-}
-
-const (
-	startTime = 60 * time.Second // for a node to be ready, and for a view to settle
-	pollEvery = 20 * time.Millisecond
-)
-
-func newFleet(ctx context.Context, binary string) (*fleet, error) { return newFleetIn(ctx, binary, "") }
-
-// newFleetIn keeps the database and the nodes' folders in dir, or in a temporary folder if that is empty.
-// The settings are PostgreSQL's.
-func newFleetIn(ctx context.Context, binary, dir string, settings ...string) (f *fleet, err error) {
-	f = &fleet{binary: binary, dir: dir, kept: dir != "", tables: protocol.NewTables(protocol.DefaultTableConfig(), 2)}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, f.close())
-		}
-	}()
-	options := pgtest.Options{TCP: true, Fsync: true, Settings: settings}
-	if f.kept {
-		options.Home = filepath.Join(dir, "postgres")
-	} else if f.dir, err = os.MkdirTemp("", "granary-bench-"); err != nil {
-		return f, err
+func (e *env) newFleet(ctx context.Context, name, settings string, postgresSettings ...string) (f *fleet, err error) {
+	f = &fleet{env: e, name: name, settings: settings}
+	options := pgtest.Options{TCP: true, Fsync: true, Settings: postgresSettings}
+	if e.kept {
+		options.Home = filepath.Join(e.dir, name, "postgres")
 	}
-	f.pg, err = pgtest.Start(ctx, options)
-	return f, err
-}
-
-// add starts one more node and waits until it is ready.
-func (f *fleet) add(ctx context.Context) (*member, error) {
-	m := &member{name: fmt.Sprintf("n%d", len(f.members)+1)}
-	data := filepath.Join(f.dir, m.name)
-	if err := os.MkdirAll(data, 0o700); err != nil {
+	if f.pg, err = pgtest.Start(ctx, options); err != nil {
 		return nil, err
 	}
-	var ports [3]string
-	for i := range ports {
-		var err error
-		if ports[i], err = freeAddress(ctx); err != nil {
-			return nil, err
-		}
+	e.onExit(f.pg.Stop)
+	if f.db, err = pgx.Connect(ctx, f.pg.URL("postgres")); err != nil {
+		return nil, err
 	}
-	m.api, m.gossip = ports[0], ports[1]
-	join := m.gossip
-	if len(f.members) > 0 {
-		join = f.members[0].gossip
-	}
-	m.args = []string{"serve", "--dev", "--tier", "unlimited", "--data", data, "--node", m.name, "--store", f.pg.URL("postgres"), "--log-level", "warn", "--metrics", "127.0.0.1:0",
-		"--listen", m.api, "--gossip", m.gossip, "--actors", ports[2], "--join", join}
-	m.args = append(m.args, f.flags...)
-	m.log = filepath.Join(f.dir, m.name+".log")
+	e.onExit(func() error { return f.db.Close(ctx) })
+	return f, nil
+}
+
+// add returns one more member, which is not started yet.
+func (f *fleet) add() *server {
+	m := f.env.newServer(filepath.Join(f.name, fmt.Sprint("n", len(f.members)+1)), f.settings)
 	f.members = append(f.members, m)
-	if err := f.start(ctx, m); err != nil {
-		return nil, err
+	m.store, m.join = f.pg.URL("postgres"), f.members[0]
+	f.env.onExit(func() error { m.kill(); return nil }) // a drain would only take time
+	return m
+}
+
+// grow starts members until there are n, and waits until each has its partitions.
+func (f *fleet) grow(ctx context.Context, n int) (err error) {
+	for len(f.members) < n {
+		if err := f.add().start(ctx); err != nil {
+			return err
+		}
 	}
 	if f.store == nil {
-		return m, f.look(ctx)
+		if f.store, err = postgres.Open(ctx, postgres.Config{URL: postgres.Secret(f.pg.URL("postgres")), Logger: slog.New(slog.DiscardHandler)}); err != nil {
+			return err
+		}
+		f.env.onExit(f.store.Close)
 	}
-	return m, nil
-}
-
-// look opens the store that the first node has made.
-func (f *fleet) look(ctx context.Context) error {
-	var err error
-	f.store, err = postgres.Open(ctx, postgres.Config{URL: postgres.Secret(f.pg.URL("postgres")), Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return err
-	}
-	key, err := f.store.Secret(ctx, "dev-signing-key", auth.NewKeyPEM)
-	if err != nil {
-		return err
-	}
-	f.authority, err = auth.FromPEM(key)
+	_, err = f.settle(ctx)
 	return err
 }
 
-// freeAddress gives a loopback address whose port the kernel does not hand out
-// by itself, so that it is still free when a node comes back.
-func freeAddress(ctx context.Context) (string, error) {
-	var lc net.ListenConfig
-	for range 200 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 20000+rand.IntN(12000))
-		l, err := lc.Listen(ctx, "tcp", addr)
-		if err != nil {
-			continue
-		}
-		u, err := lc.ListenPacket(ctx, "udp", addr)
-		_ = l.Close()
-		if err == nil {
-			_ = u.Close()
-			return addr, nil
-		}
-	}
-	return "", errors.New("no free port")
-}
-
-// start runs the program as this member, and waits until it is ready.
-func (f *fleet) start(ctx context.Context, m *member) (err error) {
-	if m.process, err = childproc.Start(exec.CommandContext(context.WithoutCancel(ctx), f.binary, m.args...), m.log); err != nil {
-		return err
-	}
-	return m.process.Await(ctx, startTime, childproc.RespondsOK("http://"+m.api+"/ready"))
-}
-
-// settle waits until exactly the running members are live and nothing moves.
-func (f *fleet) settle(ctx context.Context) (protocol.View, error) {
+// settle waits until all members are live and no partition moves.
+func (f *fleet) settle(ctx context.Context) (v protocol.View, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	want := 0
-	for _, m := range f.members {
-		if m.process != nil {
-			want++
-		}
-	}
-	var v protocol.View
-	err := f.await(ctx, fmt.Sprintf("%d live members", want), func() (done bool, err error) {
-		if v, err = f.store.View(ctx); err != nil {
-			return false, err
-		}
-		live := 0
-		for _, m := range v.Members {
-			if m.State == protocol.Live {
-				live++
-			}
-		}
-		return live == want && !v.Moving(), nil
+	err = poll(ctx, pollEvery, func() (bool, error) {
+		v, err = f.store.View(ctx)
+		live := slices.DeleteFunc(slices.Clone(v.Members), func(m protocol.Member) bool { return m.State != protocol.Live })
+		return len(live) == len(f.members) && !v.Moving(), err
 	})
+	if err != nil {
+		err = fmt.Errorf("wait for %d live members: %w", len(f.members), err)
+	}
 	return v, err
 }
 
-// await polls other processes.
-func (f *fleet) await(ctx context.Context, what string, ok func() (bool, error)) error {
-	for {
-		done, err := ok()
-		if done || err != nil {
-			return err
-		}
-		if ctxtime.Sleep(ctx, pollEvery) != nil {
-			return fmt.Errorf("waiting for %s: %w", what, ctx.Err())
-		}
-	}
-}
-
-// restart stops all nodes gracefully, and starts them again.
+// restart stops all members together, and starts them again.
 func (f *fleet) restart(ctx context.Context) error {
+	err := inParallel(len(f.members), len(f.members), func(i int) error { f.members[i].stop(); return nil })
 	for _, m := range f.members {
-		if err := syscall.Kill(m.process.PID(), syscall.SIGTERM); err != nil {
+		err = errors.Join(err, m.start(ctx))
+	}
+	_, settleErr := f.settle(ctx)
+	return errors.Join(err, settleErr)
+}
+
+// cpu returns the CPU time that the members have used.
+func (f *fleet) cpu() (sum time.Duration, err error) {
+	for _, m := range f.members {
+		used, readErr := m.cpu()
+		sum, err = sum+used, errors.Join(err, readErr)
+	}
+	return sum, err
+}
+
+// size returns the bytes of the database, and those written to its write-ahead log so far.
+func (f *fleet) size(ctx context.Context) (database, wal int64, err error) {
+	err = f.db.QueryRow(ctx, `SELECT pg_database_size(current_database()), (pg_current_wal_insert_lsn() - '0/0')::bigint`).Scan(&database, &wal)
+	return database, wal, err
+}
+
+// fill creates knowledge bases of several tenants, with documents. The callers that it returns do not retry.
+func (f *fleet) fill(ctx context.Context, kbs, docs int) ([]api, error) {
+	const tenants = 8
+	out := make([]api, kbs)
+	text := newDocuments(6, 2<<10).document(0)
+	return out, inParallel(tenants, kbs, func(i int) error {
+		a, err := f.env.login(fmt.Sprint("tenant-", i%tenants), "bench", "admin")
+		if err != nil {
 			return err
 		}
-	}
-	for _, m := range f.members {
-		<-m.process.Exited()
-	}
-	for _, m := range f.members {
-		if err := f.start(ctx, m); err != nil {
-			return err
-		}
-	}
-	_, err := f.settle(ctx)
-	return err
+		a.kb = fmt.Sprint("kb-", i)
+		out[i] = a
+		out[i].retryFor = 0
+		return a.at(f.members[0]).addAll(ctx, docs, 1, func(n int) string { return fmt.Sprintf("%s, part %d\n\n%s", a.kb, n, text) })
+	})
 }
 
-// kill ends a member's process the hard way.
-func (m *member) kill() {
-	m.process.Kill()
-	m.process = nil
-}
-
-// token is a credential of a tenant.
-func (f *fleet) token(tenant string) (string, error) {
-	t, err := f.authority.Issue(auth.Grant{Tenant: tenant, Subject: "bench", Roles: []string{caller.RoleAdmin}})
-	return t.Reveal(), err
-}
-
-// close ends everything and removes it.
-func (f *fleet) close() error {
-	var errs []error
-	for _, m := range f.members {
-		m.kill()
-		if m.cap != nil {
-			errs = append(errs, m.cap.remove())
-		}
-	}
-	if f.store != nil {
-		errs = append(errs, f.store.Close())
-	}
-	if f.pg != nil {
-		errs = append(errs, f.pg.Stop())
-	}
-	if f.dir != "" && !f.kept {
-		errs = append(errs, os.RemoveAll(f.dir))
-	}
-	return errors.Join(errs...)
+// describe is the smallest write: it changes the description.
+func (a api) describe(ctx context.Context, text, key string) error {
+	return a.with("Idempotency-Key", key).call(ctx, "KnowledgeBaseService/UpdateKnowledgeBase", &granaryv1.UpdateKnowledgeBaseRequest{
+		KnowledgeBase: &granaryv1.KnowledgeBase{Name: "knowledgeBases/" + a.kb, Description: text},
+		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}}}, nil)
 }

@@ -24,20 +24,17 @@ type idleFlags struct {
 	tenants, samples int
 }
 
-// idle measures what tenants cost that do nothing.
-func idle(ctx context.Context, args []string) error {
+// idleMode measures what idle tenants cost (P5).
+func idleMode(fs *flag.FlagSet) measurement {
 	var f idleFlags
-	fs := flag.NewFlagSet("idle", flag.ContinueOnError)
-	fs.IntVar(&f.tenants, "tenants", 10_000, "tenants with one knowledge base each (the goal speaks of 100000)")
-	fs.IntVar(&f.samples, "samples", 1000, "activations to time")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	if f.tenants <= 2*warmPairs || f.samples < 1 {
-		return fmt.Errorf("-tenants must be above %d and -samples above 0", 2*warmPairs)
-	}
-	c := rigConfig{embedder: newFixedEmbedder(0), trimAfter: trimAfter}
-	return withRig(ctx, c, func(r *rig) error {
+	intVar(fs, &f.tenants, "tenants", 10_000, 2*warmPairs+1, "tenants with one knowledge base each (the goal speaks of 100000)")
+	intVar(fs, &f.samples, "samples", 1000, 1, "activations to time")
+	return func(ctx context.Context, e *env) error {
+		c := rigConfig{embedder: newFixedEmbedder(0), trimAfter: trimAfter}
+		r, err := e.newRig(ctx, c)
+		if err != nil {
+			return err
+		}
 		start := time.Now()
 		if err := seed(ctx, r.store, f.tenants); err != nil {
 			return fmt.Errorf("seed: %w", err)
@@ -47,19 +44,12 @@ func idle(ctx context.Context, args []string) error {
 			return err
 		}
 		return activation(ctx, r, c, f)
-	})
+	}
 }
 
 // ask searches in the knowledge base of a tenant, and expects its chunks.
 func ask(ctx context.Context, r *rig, n int) error {
-	res, err := r.search(ctx, tenantName(n), seededKB, &granaryv1.SearchRequest{KnowledgeBase: seededKB, Query: seededQuery(n)})
-	if err != nil {
-		return err
-	}
-	if len(res.GetHits()) == 0 {
-		return fmt.Errorf("tenant %d finds nothing", n)
-	}
-	return nil
+	return r.search(ctx, place{tenantName(n), seededKB}, &granaryv1.SearchRequest{Query: seededQuery(n)})
 }
 
 // idleMemory activates every pair of grains by a search, lets the node trim them,
@@ -69,8 +59,7 @@ func idleMemory(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 		return err
 	}
 	activate := func(from, to int) error {
-		err := inParallel(uploaders, to-from, func(i int) error { return ask(ctx, r, from+i) })
-		return err
+		return inParallel(connections, to-from, func(i int) error { return ask(ctx, r, from+i) })
 	}
 	if err := activate(0, warmPairs); err != nil {
 		return err
@@ -136,28 +125,21 @@ func activation(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 	}
 	order := rand.New(rand.NewPCG(5, 5)).Perm(f.tenants)
 	order = order[:min(f.samples+warmPairs, f.tenants)]
-	for _, n := range order[:warmPairs] { // statements, caches and code
-		if err := ask(ctx, r, n); err != nil {
-			return err
+	askEach := func(tenants []int) (took []time.Duration, err error) {
+		for i := 0; i < len(tenants) && err == nil; i++ {
+			start := time.Now()
+			err = ask(ctx, r, tenants[i])
+			took = append(took, time.Since(start))
 		}
+		return took, err
 	}
-	first := make([]time.Duration, 0, len(order))
-	second := make([]time.Duration, 0, len(order))
+	_, warmErr := askEach(order[:warmPairs]) // statements, caches and code
 	m := newMeter()
-	for _, n := range order[warmPairs:] {
-		start := time.Now()
-		if err := ask(ctx, r, n); err != nil {
-			return err
-		}
-		first = append(first, time.Since(start))
-	}
+	first, firstErr := askEach(order[warmPairs:])
 	u := m.read()
-	for _, n := range order[warmPairs:] {
-		start := time.Now()
-		if err := ask(ctx, r, n); err != nil {
-			return err
-		}
-		second = append(second, time.Since(start))
+	second, err := askEach(order[warmPairs:])
+	if err := errors.Join(warmErr, firstErr, err); err != nil {
+		return err
 	}
 	p50, p99 := quantile(first, 0.5), quantile(first, 0.99)
 	note("P5 activation: %s CPU each; the same search again, active: p50 %s, p99 %s", ms(u.cpu/time.Duration(len(first))),

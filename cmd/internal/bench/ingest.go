@@ -5,8 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 
 const (
 	documentSize = 4 << 10
-	uploaders    = 16
 	stageDocs    = 400 // documents for the cost of the stages
 	maxTenants   = 10  // that the knowledge bases of a run are spread over
 )
@@ -27,68 +24,44 @@ type ingestFlags struct {
 	cost              time.Duration
 }
 
-// measureIngest measures ingestion.
-func measureIngest(ctx context.Context, args []string) error {
+// ingestMode measures ingestion (P3).
+func ingestMode(fs *flag.FlagSet) measurement {
 	var f ingestFlags
-	fs := flag.NewFlagSet("ingest", flag.ContinueOnError)
 	fs.IntVar(&f.docs, "docs", 2000, "documents of each run (the goal speaks of 10000)")
 	fs.IntVar(&f.latencyDocs, "latency-docs", 500, "documents of the run for latency")
 	fs.DurationVar(&f.cost, "embed", 500*time.Microsecond, "CPU that the embedder burns for a chunk")
-	kbs := fs.String("kbs", "1,10,100,1000", "knowledge bases of the runs")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	for _, s := range strings.Split(*kbs, ",") {
-		n, err := strconv.Atoi(s)
-		if err != nil || n < 1 {
-			return fmt.Errorf("-kbs: %q is not a number above 0", s)
-		}
-		f.kbs = append(f.kbs, n)
-	}
+	intsVar(fs, &f.kbs, "kbs", []int{1, 10, 100, 1000}, 1, "knowledge bases of the runs")
+	return func(ctx context.Context, e *env) error { return measureIngest(ctx, e, f) }
+}
+
+func measureIngest(ctx context.Context, e *env, f ingestFlags) error {
 	embedder := newFixedEmbedder(f.cost)
+	stagesAlone := func() (time.Duration, error) {
+		return (&stageRun{env: e, embedder: embedder, docs: newDocuments(1, documentSize).many(stageDocs)}).measure(ctx)
+	}
 	// The same work costs more CPU while other programs share the cores' caches
 	// and threads, so the stages are measured before and after each run.
-	before, err := stagesAlone(ctx, embedder)
+	before, err := stagesAlone()
 	if err != nil {
 		return err
 	}
 	rate := 0.0
 	for _, n := range f.kbs {
 		var u usage
-		if rate, u, err = throughput(ctx, f, embedder, n); err != nil {
+		if rate, u, err = throughput(ctx, e, f, embedder, n); err != nil {
 			return err
 		}
-		after, err := stagesAlone(ctx, embedder)
+		after, err := stagesAlone()
 		if err != nil {
 			return err
 		}
 		ingestRow(f, n, (before+after)/2, rate, u)
 		before = after
 	}
-	if err := fairness(ctx, embedder); err != nil {
+	if err := fairness(ctx, e, embedder); err != nil {
 		return err
 	}
-	return latency(ctx, f, embedder, rate)
-}
-
-// stagesAlone measures the stages alone and gives the sum of their CPU per document.
-func stagesAlone(ctx context.Context, embedder *fixedEmbedder) (time.Duration, error) {
-	d := newDocuments(1, documentSize)
-	s := &stageRun{embedder: embedder}
-	for n := range stageDocs {
-		s.docs = append(s.docs, d.document(n))
-	}
-	stages, sum, err := s.measure(ctx)
-	if err != nil {
-		return 0, err
-	}
-	var parts []string
-	for _, st := range stages {
-		parts = append(parts, st.name+" "+ms(st.cpu))
-	}
-	note("P3 stages alone, CPU per document of %d KB and %.1f chunks: %s; sum %s", documentSize>>10, s.chunksPerDoc(),
-		strings.Join(parts, ", "), ms(sum))
-	return sum, nil
+	return latency(ctx, e, f.latencyDocs, embedder, rate)
 }
 
 // counter counts documents that came to rest.
@@ -129,24 +102,13 @@ func (c *counter) wait(ctx context.Context) error {
 
 // throughput ingests into n knowledge bases, round robin, and gives documents
 // per second and what that took.
-func throughput(ctx context.Context, f ingestFlags, embedder *fixedEmbedder, n int) (rate float64, u usage, err error) {
-	count := newCounter(f.docs)
-	err = onNode(ctx, rigConfig{embedder: embedder, onEvent: count.event}, func(r *rig) error {
-		at := places(n)
-		if err := r.createAll(ctx, at); err != nil {
-			return err
-		}
-		texts := make([][]byte, f.docs)
-		d := newDocuments(uint64(n)+100, documentSize)
-		for i := range texts {
-			texts[i] = d.document(i)
-		}
+func throughput(ctx context.Context, e *env, f ingestFlags, embedder *fixedEmbedder, n int) (rate float64, u usage, err error) {
+	count, at := newCounter(f.docs), places(n, maxTenants)
+	err = e.onNode(ctx, rigConfig{embedder: embedder, onEvent: count.event}, at, func(r *rig) error {
+		texts := newDocuments(uint64(n)+100, documentSize).many(f.docs)
 		runtime.GC()
 		m := newMeter()
-		err = inParallel(uploaders, f.docs, func(i int) error {
-			p := at[i%n]
-			return r.add(ctx, p.tenant, p.id, fmt.Sprintf("report-%d.md", i), texts[i])
-		})
+		err = inParallel(connections, f.docs, func(i int) error { return r.add(ctx, at[i%n], i, texts[i]) })
 		uploaded := time.Since(m.at)
 		if err == nil {
 			err = count.wait(ctx)

@@ -2,17 +2,14 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
+	"math"
 	"math/rand/v2"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,63 +20,41 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/childproc"
-	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // lanceBench compares hybrid search over real documentation with LanceDB's (P11). Both get the same
 // chunks, vectors and queries, and take turns.
 type lanceBench struct {
-	granary, docs, python     string
+	docs, python              string
 	chunks, questions, rounds int
 
-	given  *givenVectors
-	server *engineServer
+	server *server
 	mu     sync.Mutex
 	texts  []string // that the server embedded
 }
 
-func lancedb(ctx context.Context, args []string) (err error) {
-	b := &lanceBench{given: newGivenVectors()}
-	flags := flag.NewFlagSet("lancedb", flag.ContinueOnError)
-	flags.StringVar(&b.granary, "granary", "bin/granary", "the program")
-	flags.StringVar(&b.docs, "docs", "", "a folder of Markdown files")
-	flags.StringVar(&b.python, "python", "", "a Python with tools/peers/requirements.txt; without it, only Granary is measured")
-	flags.IntVar(&b.chunks, "chunks", 29_000, "files are added until there are this many chunks")
-	flags.IntVar(&b.questions, "questions", 250, "in each round")
-	flags.IntVar(&b.rounds, "rounds", 5, "after one that warms up")
-	if err := flags.Parse(args); err != nil {
-		return err
+const pythonUsage = "a Python with tools/peers/requirements.txt; without it, only Granary is measured"
+
+func lanceMode(fs *flag.FlagSet) measurement {
+	b := new(lanceBench)
+	fs.StringVar(&b.docs, "docs", "", "a folder of Markdown files")
+	fs.StringVar(&b.python, "python", "", pythonUsage)
+	fs.IntVar(&b.chunks, "chunks", 29_000, "files are added until there are this many chunks")
+	intVar(fs, &b.questions, "questions", 250, 1, "in each round")
+	intVar(fs, &b.rounds, "rounds", 5, 1, "after one that warms up")
+	return func(ctx context.Context, e *env) error {
+		b.server, e.given.onRequest = e.newServer("granary", e.embedding), b.record
+		if err := b.ingest(ctx); err != nil {
+			return err
+		}
+		return b.compare(ctx, e)
 	}
-	if b.docs == "" || b.questions < 1 || b.rounds < 1 {
-		return errors.New("-docs is required, and -questions and -rounds are at least 1")
-	}
-	dir, err := os.MkdirTemp("", "granary-lancedb-*")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	service := httptest.NewServer(http.HandlerFunc(b.embed))
-	defer service.Close()
-	b.server = &engineServer{granary: b.granary, json: true, dir: filepath.Join(dir, "granary"),
-		settings: fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n", service.URL, dims)}
-	defer b.server.stop()
-	if err := b.ingest(ctx); err != nil {
-		return err
-	}
-	return b.compare(ctx, filepath.Join(dir, "lancedb"))
 }
 
-// embed is the embedding service. It records the texts for the peer.
-func (b *lanceBench) embed(w http.ResponseWriter, r *http.Request) {
-	body, _ := io.ReadAll(r.Body) // the service rejects an incomplete one
-	var asked struct{ Input []string }
-	if json.Unmarshal(body, &asked) == nil {
-		b.mu.Lock()
-		b.texts = append(b.texts, asked.Input...)
-		b.mu.Unlock()
-	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	b.given.ServeHTTP(w, r)
+func (b *lanceBench) record(texts []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.texts = append(b.texts, texts...)
 }
 
 func (b *lanceBench) embedded() []string {
@@ -90,32 +65,21 @@ func (b *lanceBench) embedded() []string {
 
 // ingest adds files in the order of their names until there are enough chunks.
 func (b *lanceBench) ingest(ctx context.Context) error {
-	s, docs := b.server, os.DirFS(b.docs)
-	var names []string
-	err := fs.WalkDir(docs, ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && strings.HasSuffix(name, ".md") {
-			names = append(names, name)
-		}
-		return err
-	})
+	s := b.server
+	files, err := readMarkdown(b.docs, math.MaxInt)
 	if err := errors.Join(err, s.start(ctx)); err != nil {
 		return err
 	}
-	err = s.call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "kb"},
-		&granaryv1.CreateKnowledgeBaseResponse{})
-	for added := 0; err == nil && added < len(names) && len(b.embedded()) < b.chunks; {
-		batch := names[added:min(added+32, len(names))]
-		err = inParallel(engineConnections, len(batch), func(i int) error {
-			text, err := fs.ReadFile(docs, batch[i])
-			return errors.Join(err, s.call(ctx, "DocumentService/CreateDocument", &granaryv1.CreateDocumentRequest{
-				Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "kb", DocumentId: fmt.Sprint("d", added+i), MediaType: "text/markdown"},
-				Source: &granaryv1.CreateDocumentRequest_Text{Text: strings.ToValidUTF8(string(text), "")}}, &granaryv1.CreateDocumentResponse{}))
-		})
-		if added += len(batch); err == nil {
+	s.json = true
+	err = s.create(ctx)
+	for added := 0; err == nil && added < len(files) && len(b.embedded()) < b.chunks; {
+		n := min(32, len(files)-added)
+		err = inParallel(connections, n, func(i int) error { return s.addMarkdown(ctx, added+i, files[added+i]) })
+		if added += n; err == nil {
 			err = s.awaitReady(ctx, added)
 		}
 	}
-	return errors.Join(err, s.calm(ctx))
+	return errors.Join(err, s.awaitIdle(ctx))
 }
 
 // excerpts returns n distinct queries of 6 to 12 consecutive words from texts, or fewer if the texts are too few.
@@ -132,28 +96,30 @@ func excerpts(texts []string, n int) (queries []string) {
 	return queries
 }
 
-func (b *lanceBench) compare(ctx context.Context, dir string) (err error) {
+func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 	texts := slices.Sorted(slices.Values(b.embedded()))
 	if len(texts) < 100 {
 		return fmt.Errorf("%s has only %d chunks of Markdown", b.docs, len(texts))
 	}
-	peer := new(lancePeer)
+	var peer *lancePeer
 	if b.python != "" {
-		if err := peer.start(ctx, b.python, dir, b.given, texts); err != nil {
+		if peer, err = e.startLanceDB(ctx, b.python); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, peer.stop()) }()
+		_, err := peer.ask("add", texts)
+		if _, indexErr := peer.ask("index", nil); err != nil || indexErr != nil {
+			return errors.Join(err, indexErr)
+		}
 	}
 	var ours, theirs []time.Duration
 	for queries := range slices.Chunk(excerpts(texts, (b.rounds+1)*b.questions), b.questions) {
 		next := 0
 		load, err := underLoad(1, len(queries), b.server.cpu, func() error {
 			next++
-			_, err := b.server.search(ctx, &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: queries[next-1]})
-			return err
+			return b.server.find(ctx, queries[next-1])
 		})
 		if ours = append(ours, load.cpu); err == nil && b.python != "" {
-			load.cpu, err = peer.ask(b.given, "search", queries)
+			load.cpu, err = peer.ask("search", queries)
 			theirs = append(theirs, load.cpu/time.Duration(len(queries)))
 		}
 		if err != nil {
@@ -176,42 +142,29 @@ func (b *lanceBench) compare(ctx context.Context, dir string) (err error) {
 
 // lancePeer is the process of tools/peers/lancedb_peer.py, which describes the protocol.
 type lancePeer struct {
-	cmd *exec.Cmd
-	in  io.WriteCloser
-	out *bufio.Reader
+	given *givenVectors
+	in    io.Writer
+	out   *bufio.Reader
 }
 
-func (p *lancePeer) start(ctx context.Context, python, dir string, given *givenVectors, texts []string) error {
-	if err := p.launch(ctx, python, dir); err != nil {
-		return err
+func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, error) {
+	cmd := exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", filepath.Join(e.dir, "lancedb"))
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, childproc.Attributes(syscall.SIGKILL)
+	cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		return nil, err
 	}
-	_, err := p.ask(given, "add", texts)
-	if _, indexErr := p.ask(given, "index", nil); err != nil || indexErr != nil {
-		return errors.Join(err, indexErr, p.stop())
-	}
-	return nil
-}
-
-func (p *lancePeer) launch(ctx context.Context, python, dir string) (err error) {
-	p.cmd = exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", dir)
-	p.cmd.Stderr, p.cmd.SysProcAttr = os.Stderr, childproc.Attributes(syscall.SIGKILL)
-	p.cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
-	if p.in, err = p.cmd.StdinPipe(); err != nil {
-		return err
-	}
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	p.out = bufio.NewReader(out)
-	return p.cmd.Start()
+	e.onExit(func() error { return errors.Join(in.Close(), cmd.Wait(), os.RemoveAll(cmd.Args[2])) })
+	return &lancePeer{e.given, in, bufio.NewReader(out)}, nil
 }
 
 // ask sends texts with their vectors, and returns the CPU time of the action.
-func (p *lancePeer) ask(given *givenVectors, action string, texts []string, metadata ...map[string]string) (cpu time.Duration, err error) {
+func (p *lancePeer) ask(action string, texts []string, metadata ...map[string]string) (cpu time.Duration, err error) {
 	vectors := make([][dims]int32, len(texts))
 	for i, text := range texts {
-		vectors[i] = given.of(text)
+		vectors[i] = p.given.of(text)
 	}
 	if err := json.NewEncoder(p.in).Encode(map[string]any{"action": action, "texts": texts, "vectors": vectors, "metadata": metadata}); err != nil {
 		return 0, err
@@ -221,5 +174,3 @@ func (p *lancePeer) ask(given *givenVectors, action string, texts []string, meta
 	}
 	return cpu, nil
 }
-
-func (p *lancePeer) stop() error { return errors.Join(p.in.Close(), p.cmd.Wait()) }

@@ -27,11 +27,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -55,15 +56,15 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	modes := map[string]func(context.Context, []string) error{
-		"ingest": measureIngest, "idle": idle, "placement": placement, "scale": scale,
-		"failover": failover, "quota": quota, "engine": engine, "backup": measureBackup, "lancedb": lancedb, "permissions": permissions,
-		"footprint": footprint, "audit": measureAudit, "bucket": measureBucket, "cluster": measureCluster, "documents": measureDocuments,
+	modes := map[string]mode{
+		"ingest": ingestMode, "idle": idleMode, "placement": placementMode, "scale": scaleMode, "failover": failoverMode,
+		"quota": quotaMode, "engine": engineMode, "lancedb": lanceMode, "permissions": permissionsMode, "documents": documentsMode,
+		"cluster": clusterMode, "bucket": bucketMode, "backup": backupMode, "footprint": footprintMode, "audit": auditMode,
 	}
 	if len(args) == 0 || modes[args[0]] == nil {
-		return errors.New("usage: bench ingest|idle|placement|scale|failover|quota|engine|lancedb|documents|permissions|cluster|backup|bucket|footprint|audit [flags]")
+		return fmt.Errorf("usage: bench %s [flags]", strings.Join(slices.Sorted(maps.Keys(modes)), "|"))
 	}
-	return modes[args[0]](ctx, args[1:])
+	return runMode(ctx, args[0], modes[args[0]], args[1:])
 }
 
 // row is one line of the table.

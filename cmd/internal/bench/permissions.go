@@ -5,13 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -26,40 +22,19 @@ type permissionsBench struct {
 	shares []int // for each user, the number of rules that the user passes
 }
 
-func permissions(ctx context.Context, args []string) (err error) {
-	e := &engineBench{given: newGivenVectors(), corpus: newCorpus(1, 8, false), engineFlags: engineFlags{model: "permissions", perDoc: 1, sentences: 8}}
-	b := &permissionsBench{shares: []int{1, 10, 200, 900}}
-	flags := flag.NewFlagSet("permissions", flag.ContinueOnError)
-	flags.StringVar(&e.granary, "granary", "bin/granary", "the program")
-	flags.StringVar(&e.data, "data", "", "a folder that is kept: what is in it is not ingested again")
-	flags.IntVar(&e.questions, "questions", 250, "in each round")
-	flags.IntVar(&b.rounds, "rounds", 4, "after one that warms up")
-	documents := flags.Int("documents", 100_000, "of one chunk each; at least 10,000")
-	if err := flags.Parse(args); err != nil {
+func permissionsMode(fs *flag.FlagSet) measurement {
+	b := &permissionsBench{engineRun: engineRun{corpus: newCorpus(1, 8, false), asked: new(atomic.Int64)}, shares: []int{1, 10, 200, 900}}
+	intVar(fs, &b.questions, "questions", 250, 1, "in each round")
+	intVar(fs, &b.rounds, "rounds", 4, 1, "after one that warms up")
+	intVar(fs, &b.chunks, "documents", 100_000, 10*accessRules, "of one chunk each")
+	return func(ctx context.Context, e *env) error {
+		b.env, b.server = e, e.newServer(fmt.Sprint("permissions-", b.chunks), e.embedding)
+		err := b.prepare(ctx)
+		for i := 0; i < len(b.shares) && err == nil; i++ {
+			err = b.measureUser(ctx, b.shares[i])
+		}
 		return err
 	}
-	if *documents < 10*accessRules || e.questions < 1 || b.rounds < 1 {
-		return errors.New("-documents is at least 10,000, and -questions and -rounds are at least 1")
-	}
-	if e.data == "" {
-		if e.data, err = os.MkdirTemp("", "granary-permissions-*"); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(e.data)) }()
-	}
-	service := httptest.NewServer(e.given)
-	defer service.Close()
-	b.engineRun = e.on(fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}", service.URL, dims), *documents)
-	defer b.server.stop()
-	if err := b.prepare(ctx); err != nil {
-		return err
-	}
-	for _, share := range b.shares {
-		if err := b.measureUser(ctx, share); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // ruleOf spreads neighboring documents, which have the same topic, over distant rules.
@@ -67,7 +42,7 @@ func ruleOf(document int) int { return document * 377 % accessRules }
 
 // prepare starts the server, and adds the documents and the group directory unless they are there.
 func (b *permissionsBench) prepare(ctx context.Context) error {
-	s, kept := b.server, b.kept()
+	s, kept := b.server, b.server.hasData()
 	if err := s.start(ctx); err != nil || kept {
 		return err
 	}
@@ -87,28 +62,25 @@ func (b *permissionsBench) prepare(ctx context.Context) error {
 			members[i] = append(members[i], fmt.Sprint("user:sees-", share))
 		}
 	}
-	return inParallel(engineConnections, len(members), func(i int) error {
-		return s.call(ctx, "GroupService/SetGroup", &granaryv1.SetGroupRequest{Group: fmt.Sprint("g", i), Members: members[i]}, &granaryv1.SetGroupResponse{})
+	return inParallel(connections, len(members), func(i int) error {
+		return s.call(ctx, "GroupService/SetGroup", &granaryv1.SetGroupRequest{Group: fmt.Sprint("g", i), Members: members[i]}, nil)
 	})
 }
 
-func (b *permissionsBench) measureUser(ctx context.Context, share int) (err error) {
-	user := *b.server
-	if user.token, err = issueToken(filepath.Join(user.dir, "dev-key"), fmt.Sprint("sees-", share), "viewer"); err != nil {
+func (b *permissionsBench) measureUser(ctx context.Context, share int) error {
+	user, err := b.server.user(fmt.Sprint("sees-", share))
+	if err != nil {
 		return err
 	}
-	if _, err := user.search(ctx, b.request(byBoth)); err != nil {
-		return err
-	}
-	if err := b.server.calm(ctx); err != nil {
+	if err := errors.Join(user.find(ctx, b.request(byBoth).GetQuery()), b.server.awaitIdle(ctx)); err != nil {
 		return err
 	}
 	for _, mode := range []granaryv1.SearchMode{byBoth, byVectors, byWords} {
-		restricted, open, err := b.compareCost(ctx, &user, mode)
+		restricted, open, err := b.compareCost(ctx, user, mode)
 		if err != nil {
 			return err
 		}
-		recall, err := b.recall(ctx, &user, share, mode)
+		recall, err := b.recall(ctx, user, share, mode)
 		if err != nil {
 			return err
 		}
@@ -120,11 +92,11 @@ func (b *permissionsBench) measureUser(ctx context.Context, share int) (err erro
 }
 
 // compareCost returns the server's mean CPU time for a search of the user and of an admin, who take turns.
-func (b *permissionsBench) compareCost(ctx context.Context, user *engineServer, mode granaryv1.SearchMode) (restricted, open time.Duration, err error) {
+func (b *permissionsBench) compareCost(ctx context.Context, user api, mode granaryv1.SearchMode) (restricted, open time.Duration, err error) {
 	var sums [2]time.Duration
 	for round := range b.rounds + 1 {
-		for i, caller := range []*engineServer{user, b.server} {
-			load, err := caller.light(ctx, "SearchService/Search", b.questions, func() proto.Message { return b.request(mode) })
+		for i, caller := range []api{user, b.server.api} {
+			load, err := b.together(ctx, caller, mode)
 			if err != nil {
 				return 0, 0, err
 			}
@@ -138,16 +110,13 @@ func (b *permissionsBench) compareCost(ctx context.Context, user *engineServer, 
 
 // recall compares semantic search with an exact scan of the visible documents. The other modes are
 // compared with a search that has ten times as many candidates.
-func (b *permissionsBench) recall(ctx context.Context, user *engineServer, share int, mode granaryv1.SearchMode) (float64, error) {
-	find := func(question string, candidates *int32) (texts []string, err error) {
+func (b *permissionsBench) recall(ctx context.Context, user api, share int, mode granaryv1.SearchMode) (float64, error) {
+	find := func(question string, candidates *int32) ([]string, error) {
 		var out granaryv1.SearchResponse
-		err = user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: question,
+		err := user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{KnowledgeBase: "kb", Query: question,
 			Retrieval: &granaryv1.RetrievalConfig{Mode: &mode, TopN: new(int32(10)), Diversity: new(0.0), Candidates: candidates,
 				TypoTolerance: new(mode != byVectors)}}, &out) // the exact scan has the query as typed
-		for _, hit := range out.GetHits() {
-			texts = append(texts, hit.GetText())
-		}
-		return texts, err
+		return textsOf(&out, err)
 	}
 	if mode == byVectors {
 		exact := newTruth(b.given, b.corpus, b.chunks, func(document int) bool { return ruleOf(document) < share })

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"granary.dev/granary/cluster/protocol"
@@ -21,14 +20,18 @@ type placementFlags struct {
 	changes int
 }
 
-// placement measures what the partition table makes of clusters of several sizes
+// placementMode measures what the partition table makes of clusters of several sizes
 // (P6): how even it is, how much a join and a leave move, what it costs. Knowledge
 // bases are hashed one after the other and only counted by partition.
-func placement(ctx context.Context, args []string) error {
-	f, err := parsePlacement(args)
-	if err != nil {
-		return err
-	}
+func placementMode(fs *flag.FlagSet) measurement {
+	f := new(placementFlags)
+	intsVar(fs, &f.nodes, "nodes", []int{3, 10, 100, 1000}, 2, "sizes of clusters; the table of 1000 takes a minute to build")
+	intVar(fs, &f.kbs, "kbs", 10_000_000, 1, "knowledge bases")
+	intVar(fs, &f.changes, "changes", 20, 1, "joins and leaves to look at, of each size")
+	return f.run
+}
+
+func (f *placementFlags) run(ctx context.Context, _ *env) error {
 	cfg := protocol.DefaultTableConfig()
 	one, err := protocol.NewTable(cfg, []string{"granary-0"})
 	if err != nil {
@@ -41,43 +44,11 @@ func placement(ctx context.Context, args []string) error {
 	}
 	note("P6 hashed %d knowledge bases in %v, %.1f MB live", f.kbs, time.Since(start).Round(time.Millisecond), float64(heap())/1e6)
 	for _, n := range f.nodes {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := placeOn(ctx, cfg, n, f, kbs); err != nil {
+		if err := placeOn(ctx, cfg, n, *f, kbs); err != nil {
 			return fmt.Errorf("%d nodes: %w", n, err)
 		}
 	}
 	return nil
-}
-
-func parsePlacement(args []string) (f placementFlags, err error) {
-	fs := flag.NewFlagSet("placement", flag.ContinueOnError)
-	nodes := fs.String("nodes", "3,10,100,1000", "sizes of clusters; the table of 1000 takes a minute to build")
-	fs.IntVar(&f.kbs, "kbs", 10_000_000, "knowledge bases")
-	fs.IntVar(&f.changes, "changes", 20, "joins and leaves to look at, of each size")
-	if err := fs.Parse(args); err != nil {
-		return f, err
-	}
-	if f.nodes, err = sizesOf(*nodes, 2); err != nil {
-		return f, err
-	}
-	if f.kbs < 1 || f.changes < 1 {
-		return f, fmt.Errorf("-kbs and -changes must be above 0")
-	}
-	return f, nil
-}
-
-// sizesOf reads numbers of nodes, each at least so many.
-func sizesOf(list string, least int) (sizes []int, err error) {
-	for _, s := range strings.Split(list, ",") {
-		n, err := strconv.Atoi(s)
-		if err != nil || n < least {
-			return nil, fmt.Errorf("%q is no number from %d on", s, least)
-		}
-		sizes = append(sizes, n)
-	}
-	return sizes, nil
 }
 
 // benchKB is one of ten knowledge bases of a tenant.
@@ -205,10 +176,7 @@ func lookUpTime(tables *protocol.Tables, members []string) (time.Duration, error
 func placementRows(n int, f placementFlags, built time.Duration, partitions, byKB float64, join, leave change, look time.Duration) {
 	note("P6 %d nodes: join in KBs %.3f (worst %.3f), leave %.3f (worst %.3f); between stayers %d and %d partitions in %d changes each",
 		n, mean(join.kbs), slices.Max(join.kbs), mean(leave.kbs), slices.Max(leave.kbs), join.stayers, leave.stayers, f.changes)
-	on := fmt.Sprintf("%d nodes, %d M KBs in %d partitions", n, f.kbs/1_000_000, protocol.DefaultPartitions)
-	if f.kbs < 1_000_000 {
-		on = fmt.Sprintf("%d nodes, %d KBs in %d partitions", n, f.kbs, protocol.DefaultPartitions)
-	}
+	on := fmt.Sprintf("%d nodes, %d KBs in %d partitions", n, f.kbs, protocol.DefaultPartitions)
 	row("P6 balance, largest node / mean", fmt.Sprintf("%.3f partitions, %.3f KBs", partitions, byKB), "goal ≤ 1.25", fmt.Sprintf("%.2f", max(partitions, byKB)/1.25), on)
 	row("P6 moved by a join, by a leave", fmt.Sprintf("%.3f and %.3f of the ideal (worst %.2f, %.2f)", mean(join.partitions), mean(leave.partitions),
 		slices.Max(join.partitions), slices.Max(leave.partitions)), "goal ≤ 1.1", fmt.Sprintf("%.2f", mean(join.partitions)/1.1), fmt.Sprintf("%d nodes, %d changes each", n, f.changes))

@@ -2,12 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,23 +21,20 @@ type quotaFlags struct {
 	limit   int64
 }
 
-// quota measures the check of a call's quota at the gateway (P8): what it costs by the account
+// quotaMode measures the check of a call's quota at the gateway (P8): what it costs by the account
 // that the gateway keeps with each caller, and by the tenant's name, beside a plain map with
 // an atomic counter, with many tenants known; and whether more than the limit is ever
 // admitted by three nodes when the owner of all tenants crashes, and a node with it.
-func quota(ctx context.Context, args []string) error {
-	var f quotaFlags
-	fs := flag.NewFlagSet("quota", flag.ContinueOnError)
-	fs.IntVar(&f.tenants, "tenants", 100_000, "tenants")
-	fs.IntVar(&f.checks, "checks", 3_000_000, "checks a round")
-	fs.IntVar(&f.rounds, "rounds", 5, "rounds of each side, in turns")
+func quotaMode(fs *flag.FlagSet) measurement {
+	f := new(quotaFlags)
+	intVar(fs, &f.tenants, "tenants", 100_000, 1, "tenants")
+	intVar(fs, &f.checks, "checks", 3_000_000, 1, "checks a round")
+	intVar(fs, &f.rounds, "rounds", 5, 1, "rounds of each side, in turns")
 	fs.Int64Var(&f.limit, "limit", 10, "calls an hour of each tenant, where it is used up")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	if f.tenants < 1 || f.checks < 1 || f.rounds < 1 || f.limit < 1 {
-		return errors.New("numbers of quota are above 0")
-	}
+	return f.run
+}
+
+func (f *quotaFlags) run(ctx context.Context, _ *env) error {
 	names := make([]string, f.tenants)
 	for i := range names {
 		names[i] = fmt.Sprintf("tenant-%06d", i)
@@ -51,7 +46,7 @@ func quota(ctx context.Context, args []string) error {
 }
 
 // cost compares CPU times, over few tenants and over all.
-func (f quotaFlags) cost(ctx context.Context, names []string) error {
+func (f *quotaFlags) cost(ctx context.Context, names []string) error {
 	before := heap()
 	h := ratelimit.New("n1", plenty{})
 	defer h.Close(ctx)
@@ -90,9 +85,9 @@ func (f quotaFlags) cost(ctx context.Context, names []string) error {
 			}
 			kept, named, theirs = append(kept, k), append(named, n), append(theirs, t)
 		}
-		a, b := median(kept), median(theirs)
+		a, b := quantile(kept, 0.5), quantile(theirs, 0.5)
 		row(fmt.Sprintf("P8 quota check of a call, %d tenants known, %d of them calling", len(names), active),
-			fmt.Sprintf("%d ns CPU, %.2f allocations; by name %d ns; %.0f bytes a tenant", a, float64(median(objects))/float64(f.checks), median(named), bytes),
+			fmt.Sprintf("%d ns CPU, %.2f allocations; by name %d ns; %.0f bytes a tenant", a, float64(quantile(objects, 0.5))/float64(f.checks), quantile(named, 0.5), bytes),
 			fmt.Sprintf("map with an atomic counter %d ns; goal 150 ns", b), fmt.Sprintf("%.1f", float64(a)/float64(max(b, 1))),
 			fmt.Sprintf("medians of %d rounds in turns, %s", f.rounds, machine()))
 	}
@@ -111,7 +106,7 @@ func timeChecks[T any](n int, order []T, check func(T) error) (int64, error) {
 }
 
 // exact uses up the limits of all tenants through three nodes.
-func (f quotaFlags) exact(ctx context.Context, names []string) error {
+func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 	owner := newLedger(f.limit)
 	admitted := make([]atomic.Int64, len(names))
 	var lost, boots atomic.Int64
@@ -203,8 +198,6 @@ func (l *ledger) crash() int64 {
 	l.rates = make(map[string]*tenant.Rate)
 	return int64(len(l.kept))
 }
-
-func median(d []int64) int64 { return slices.Sorted(slices.Values(d))[len(d)/2] }
 
 func mallocs() uint64 {
 	var m runtime.MemStats

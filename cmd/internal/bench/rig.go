@@ -2,13 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -33,15 +34,14 @@ type rig struct {
 	store *watchedStore
 	pool  *sandbox.Pool
 
-	node    *cluster.Node
-	grains  *actors.Grains
-	stopped chan struct{} // closed when the waker has ended
-	cancel  context.CancelFunc
+	node   *cluster.Node
+	grains *actors.Grains
+	waker  sync.WaitGroup
+	cancel context.CancelFunc
 }
 
 // rigConfig is what the measurements vary.
 type rigConfig struct {
-	dir       string
 	embedder  models.Embedder
 	onEvent   func(journal.Identity, journal.Event) // after its commit; must be quick
 	slots     *sched.Scheduler                      // nil: a new one
@@ -50,63 +50,50 @@ type rigConfig struct {
 
 const never = 24 * time.Hour
 
-// newRig opens the store and the parse pool.
-func newRig(ctx context.Context, c rigConfig) (*rig, error) {
-	store, err := openStore(ctx, c.dir)
+// newRig opens a new store and the parse pool. The cleanup of e closes them.
+func (e *env) newRig(ctx context.Context, c rigConfig) (*rig, error) {
+	store, dir, err := e.openStore(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cache := filepath.Join(c.dir, "cache")
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		return nil, errors.Join(err, store.Close())
-	}
-	pool, err := sandbox.NewPool(sandbox.Config{CacheDir: cache})
+	pool, err := sandbox.NewPool(sandbox.Config{CacheDir: dir})
 	if err != nil {
-		return nil, errors.Join(err, store.Close())
+		return nil, err
 	}
-	return &rig{store: &watchedStore{Store: store, onEvent: c.onEvent}, pool: pool}, nil
+	r := &rig{store: &watchedStore{Store: store, onEvent: c.onEvent}, pool: pool}
+	e.onExit(func() error { return errors.Join(r.stop(context.WithoutCancel(ctx)), pool.Close()) })
+	return r, nil
 }
 
-// withRig runs f on a fresh node in a temporary folder; f starts it.
-func withRig(ctx context.Context, c rigConfig, f func(*rig) error) (err error) {
-	if c.dir, err = os.MkdirTemp("", "granary-bench-"); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(c.dir)) }()
-	r, err := newRig(ctx, c)
+// onNode runs f on a new node that has the given knowledge bases.
+func (e *env) onNode(ctx context.Context, c rigConfig, kbs []place, f func(*rig) error) (err error) {
+	defer func() { err = errors.Join(err, e.cleanUp()) }()
+	r, err := e.newRig(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.close(ctx)) }()
-	return f(r)
-}
-
-// onNode runs f on one that is started.
-func onNode(ctx context.Context, c rigConfig, f func(*rig) error) error {
-	return withRig(ctx, c, func(r *rig) error {
-		if err := r.start(ctx, c); err != nil {
-			return err
-		}
-		return f(r)
+	if err := r.start(ctx, c); err != nil {
+		return err
+	}
+	err = inParallel(connections, len(kbs), func(i int) error {
+		_, err := r.callKB(ctx, kbs[i], &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{
+			Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: kbs[i].id}}})
+		return err
 	})
+	if err != nil {
+		return err
+	}
+	return f(r)
 }
 
 // start starts grains and their cluster node, as cmd/internal/node does.
 func (r *rig) start(ctx context.Context, c rigConfig) error {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	ask := &asker{}
-	slots := c.slots
-	if slots == nil {
-		slots = sched.NewScheduler(0)
-	}
 	r.grains = actors.New(actors.Config{Node: "bench", Store: r.store, Blobs: r.store, Chunks: r.store, Counters: r.store, Receipts: r.store, Directory: r.store, TTLStore: r.store, Asker: ask,
-		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: slots, Logger: logger, Tier: settings.TierEnterprise})
-	trim := c.trimAfter
-	if trim == 0 {
-		trim = never
-	}
+		Parser: &parser{pool: r.pool}, Embedder: c.embedder, Slots: cmp.Or(c.slots, sched.NewScheduler(0)), Logger: logger, Tier: settings.TierEnterprise})
 	var err error
-	r.node, err = cluster.New(cluster.Config{Name: "bench", Logger: logger, TrimAfter: trim, IdleTimeout: never,
+	r.node, err = cluster.New(cluster.Config{Name: "bench", Logger: logger, TrimAfter: cmp.Or(c.trimAfter, never), IdleTimeout: never,
 		SweepInterval: 500 * time.Millisecond, DrainTimeout: 10 * time.Minute,
 		Kinds: []cluster.Kind{{Name: grain.KindTenant, New: r.grains.New}, {Name: grain.KindKB, New: r.grains.New}}})
 	if err != nil {
@@ -117,11 +104,8 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 		return err
 	}
 	wakeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	r.cancel, r.stopped = cancel, make(chan struct{})
-	go func(waker *grain.Waker, stopped chan struct{}) {
-		defer close(stopped)
-		waker.Run(wakeCtx)
-	}(r.grains.Waker(), r.stopped)
+	r.cancel = cancel
+	r.waker.Go(func() { r.grains.Waker().Run(wakeCtx) })
 	return nil
 }
 
@@ -131,22 +115,16 @@ func (r *rig) stop(ctx context.Context) error {
 		return nil
 	}
 	r.cancel()
-	<-r.stopped
+	r.waker.Wait()
 	err := r.node.Stop(ctx)
 	r.node = nil
 	return errors.Join(err, r.grains.Wait(ctx))
 }
 
-// close ends everything; stop and pool.Close may have been called before.
-func (r *rig) close(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx)
-	return errors.Join(r.stop(ctx), r.pool.Close(), r.store.Close())
-}
-
 // callKB asks a knowledge base and unwraps an error it answers.
-func (r *rig) callKB(ctx context.Context, tenant, id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
-	m.Header = &nodev1.Header{Tenant: tenant, Principal: "bench", Internal: true}
-	got, err := (&asker{node: r.node}).Ask(ctx, grain.KindKB, tenant, id, m)
+func (r *rig) callKB(ctx context.Context, kb place, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	m.Header = &nodev1.Header{Tenant: kb.tenant, Principal: "bench", Internal: true}
+	got, err := (&asker{node: r.node}).Ask(ctx, grain.KindKB, kb.tenant, kb.id, m)
 	if err != nil {
 		return nil, err
 	}
@@ -160,51 +138,38 @@ func (r *rig) callKB(ctx context.Context, tenant, id string, m *nodev1.Knowledge
 	return reply, nil
 }
 
-func (r *rig) createKB(ctx context.Context, tenant, id string) error {
-	_, err := r.callKB(ctx, tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{
-		Create: &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: id}}})
-	return err
-}
-
 // place is a knowledge base of a run.
 type place struct{ tenant, id string }
 
-func places(n int) []place {
+func places(n, tenants int) []place {
 	out := make([]place, n)
 	for i := range out {
-		out[i] = place{fmt.Sprint("tenant-", i%maxTenants), fmt.Sprint("kb-", i)}
+		out[i] = place{fmt.Sprint("tenant-", i%tenants), fmt.Sprint("kb-", i)}
 	}
 	return out
 }
 
-func (r *rig) createAll(ctx context.Context, at []place) error {
-	return inParallel(uploaders, len(at), func(i int) error { return r.createKB(ctx, at[i].tenant, at[i].id) })
-}
-
 // add uploads a document as the gateway does: the bytes into a blob, then the
 // decision of the knowledge base.
-func (r *rig) add(ctx context.Context, tenant, id, name string, data []byte) error {
-	w, err := r.store.CreateBlob(ctx, tenant)
+func (r *rig) add(ctx context.Context, kb place, n int, data []byte) error {
+	info, err := putBlob(ctx, r.store.Store, kb.tenant, data)
 	if err != nil {
 		return err
 	}
-	defer w.Abort()
-	if _, err := w.Write(data); err != nil {
-		return err
-	}
-	info, err := w.Commit(ctx)
-	if err != nil {
-		return err
-	}
-	_, err = r.callKB(ctx, tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{
-		AddDocument: &nodev1.AddDocument{Spec: &granaryv1.DocumentSpec{KnowledgeBase: id, DisplayName: name},
+	_, err = r.callKB(ctx, kb, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{
+		AddDocument: &nodev1.AddDocument{Spec: &granaryv1.DocumentSpec{KnowledgeBase: kb.id, DisplayName: fmt.Sprintf("report-%d.md", n)},
 			Source: &nodev1.SourceRef{Blob: info.ID, SizeBytes: info.Size, Sha256: info.SHA256}}}})
 	return err
 }
 
-func (r *rig) search(ctx context.Context, tenant, id string, req *granaryv1.SearchRequest) (*granaryv1.SearchResponse, error) {
-	reply, err := r.callKB(ctx, tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}})
-	return reply.GetSearch(), err
+// search fails if there is no hit.
+func (r *rig) search(ctx context.Context, kb place, req *granaryv1.SearchRequest) error {
+	req.KnowledgeBase = kb.id
+	reply, err := r.callKB(ctx, kb, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}})
+	if err == nil && len(reply.GetSearch().GetHits()) == 0 {
+		err = fmt.Errorf("%v: no hit for %q", kb, req.GetQuery())
+	}
+	return err
 }
 
 // watchedStore tells of committed events.

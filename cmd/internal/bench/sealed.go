@@ -3,28 +3,41 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 
+	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/sealed"
 )
 
-// openStore opens a store as a node that is alone has it: encrypted.
-func openStore(ctx context.Context, dir string) (*sealed.Store, error) {
-	text, err := sealed.NewMasterKey()
-	if err != nil {
-		return nil, err
+// openStore opens a new encrypted store, as a single node has it. The cleanup of e removes it.
+func (e *env) openStore(ctx context.Context) (store *sealed.Store, dir string, err error) {
+	text, keyErr := sealed.NewMasterKey()
+	master, masterErr := sealed.FixedMaster(text)
+	dir, err = os.MkdirTemp(e.dir, "store-")
+	if err := errors.Join(keyErr, masterErr, err); err != nil {
+		return nil, "", err
 	}
-	master, err := sealed.FixedMaster(text)
-	if err != nil {
-		return nil, err
-	}
+	e.onExit(func() error { return os.RemoveAll(dir) })
 	inner, err := embedded.Open(ctx, embedded.Config{Dir: dir})
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	store, err := sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true, Idle: trimAfter})
+	if store, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true, Idle: trimAfter}); err != nil {
+		return nil, "", errors.Join(err, inner.Close())
+	}
+	e.onExit(store.Close)
+	return store, dir, nil
+}
+
+func putBlob(ctx context.Context, store *sealed.Store, tenant string, data []byte) (info journal.BlobInfo, err error) {
+	w, err := store.CreateBlob(ctx, tenant)
 	if err != nil {
-		return nil, errors.Join(err, inner.Close())
+		return info, err
 	}
-	return store, nil
+	defer w.Abort()
+	if _, err := w.Write(data); err != nil {
+		return info, err
+	}
+	return w.Commit(ctx)
 }

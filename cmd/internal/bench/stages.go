@@ -5,8 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,16 +24,11 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// stage is what one step costs by itself.
-type stage struct {
-	name string
-	cpu  time.Duration // per document
-}
-
 // stageRun measures each step of the pipeline alone over the same documents, on
 // all cores at once, as the limit that follows from it counts all cores: two
 // threads of one core slow each other down.
 type stageRun struct {
+	env      *env
 	docs     [][]byte
 	embedder *fixedEmbedder
 	parsed   []*pipeline.Parsed
@@ -40,30 +36,24 @@ type stageRun struct {
 	vectors  [][]pipeline.Embedding
 }
 
-// chunksPerDoc is the mean number of chunks.
-func (s *stageRun) chunksPerDoc() float64 {
-	n := 0
-	for _, c := range s.chunks {
-		n += len(c)
-	}
-	return float64(n) / float64(len(s.docs))
-}
-
-// measure gives the stages and the sum of their CPU per document.
-func (s *stageRun) measure(ctx context.Context) (stages []stage, sum time.Duration, err error) {
+// measure notes the CPU time per document of each stage, and returns their sum.
+func (s *stageRun) measure(ctx context.Context) (sum time.Duration, err error) {
+	var parts []string
 	for _, st := range []struct {
 		name string
 		run  func(context.Context) error
 	}{{"parse", s.parse}, {"chunk", s.chunk}, {"embed", s.embed}, {"segment", s.segment}, {"store", s.store}} {
 		m := newMeter()
 		if err := st.run(ctx); err != nil {
-			return nil, 0, fmt.Errorf("stage %s: %w", st.name, err)
+			return 0, fmt.Errorf("stage %s: %w", st.name, err)
 		}
 		per := m.read().cpu / time.Duration(len(s.docs))
-		stages = append(stages, stage{st.name, per})
+		parts = append(parts, st.name+" "+ms(per))
 		sum += per
 	}
-	return stages, sum, nil
+	note("P3 stages alone, CPU per document of %d KB and %.1f chunks: %s; sum %s", documentSize>>10,
+		float64(len(slices.Concat(s.chunks...)))/float64(len(s.docs)), strings.Join(parts, ", "), ms(sum))
+	return sum, nil
 }
 
 // parse runs the documents through worker processes, whose start, once in 200
@@ -141,34 +131,19 @@ const storers = 32
 
 // store does to the store what a document of the pipeline does, each storer
 // with a knowledge base of its own.
-func (s *stageRun) store(ctx context.Context) (err error) {
-	dir, err := os.MkdirTemp("", "granary-bench-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	store, err := openStore(ctx, dir)
-	if err != nil {
-		return err
-	}
-	errs := make([]error, storers)
-	var wg sync.WaitGroup
-	for w := range storers {
-		wg.Go(func() {
-			id := journal.Identity{Kind: "kb", Tenant: "t", ID: fmt.Sprint("k", w)}
+func (s *stageRun) store(ctx context.Context) error {
+	store, _, err := s.env.openStore(ctx)
+	if err == nil {
+		err = inParallel(storers, storers, func(w int) (err error) {
 			j := &storedKB{store: store, scope: journal.Scope{Tenant: "t", UID: uuid.NewString()}}
-			if j.fence, _, errs[w] = store.Acquire(ctx, id, journal.Claim{Node: "bench"}); errs[w] != nil {
-				return
+			j.fence, _, err = store.Acquire(ctx, journal.Identity{Kind: "kb", Tenant: "t", ID: fmt.Sprint("k", w)}, journal.Claim{Node: "bench"})
+			for i := w; i < len(s.docs) && err == nil; i += storers {
+				err = j.document(ctx, s.docs[i], s.chunks[i], s.vectors[i])
 			}
-			for i := w; i < len(s.docs); i += storers {
-				if errs[w] = j.document(ctx, s.docs[i], s.chunks[i], s.vectors[i]); errs[w] != nil {
-					return
-				}
-			}
+			return err
 		})
 	}
-	wg.Wait()
-	return errors.Join(append(errs, store.Close())...)
+	return errors.Join(err, s.env.cleanUp())
 }
 
 // storedKB writes one knowledge base.
@@ -190,15 +165,7 @@ func (j *storedKB) append(ctx context.Context, claim []string, e kb.Event) error
 }
 
 func (j *storedKB) document(ctx context.Context, data []byte, chunks []pipeline.Chunk, vectors []pipeline.Embedding) error {
-	w, err := j.store.CreateBlob(ctx, j.scope.Tenant)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-	if _, err := w.Write(data); err != nil {
-		return err
-	}
-	blob, err := w.Commit(ctx)
+	blob, err := putBlob(ctx, j.store, j.scope.Tenant, data)
 	if err != nil {
 		return err
 	}

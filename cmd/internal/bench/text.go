@@ -50,6 +50,15 @@ func (d *documents) document(n int) []byte {
 	return []byte(b.String()[:d.size])
 }
 
+// many returns documents 0 to n-1.
+func (d *documents) many(n int) [][]byte {
+	out := make([][]byte, n)
+	for i := range out {
+		out[i] = d.document(i)
+	}
+	return out
+}
+
 func (d *documents) sentence(n int) string {
 	out := make([]string, n)
 	for i := range out {
