@@ -13,8 +13,6 @@ import (
 
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/report"
@@ -33,19 +31,8 @@ type scripted struct {
 	asked []string
 	fail  error
 
-	nodes       []operator.ClusterNode
-	view        operator.ClusterView
-	placement   operator.ClusterPlacement
-	activations operator.ClusterActivations
-	health      operator.ClusterHealth
-	advice      []operator.ClusterAdvice
-	scaling     operator.ScalingPlan
-	sizes       []operator.ScalingSize
-	moves       []operator.ClusterMove
-	letters     []operator.ClusterDeadLetter
-	next        string
-	dropped     operator.CacheDrop
-	upgrade     operator.ClusterUpgrade
+	nodes []*v1.Node
+	next  string // position of the next page
 }
 
 func (s *scripted) note(format string, args ...any) error {
@@ -68,40 +55,40 @@ func (s *scripted) last() string {
 	return ""
 }
 
-func (s *scripted) Nodes(context.Context) ([]operator.ClusterNode, error) {
+func (s *scripted) Nodes(context.Context) ([]*v1.Node, error) {
 	return s.nodes, s.note("nodes")
 }
 
-func (s *scripted) FinishUpgrade(_ context.Context, dryRun bool) (operator.ClusterUpgrade, error) {
-	return s.upgrade, s.note("upgrade %v", dryRun)
+func (s *scripted) FinishUpgrade(_ context.Context, dryRun bool) (*v1.FinishUpgradeResponse, error) {
+	return &v1.FinishUpgradeResponse{}, s.note("upgrade %v", dryRun)
 }
 
 func (s *scripted) Resume(context.Context) (bool, error) { return true, s.note("resume") }
 
 func (s *scripted) AcknowledgeRewind(context.Context) (int64, error) { return 2, s.note("acknowledge") }
 
-func (s *scripted) View(context.Context) (operator.ClusterView, error) {
-	return s.view, s.note("view")
+func (s *scripted) View(context.Context) (*v1.ClusterView, error) {
+	return nil, s.note("view")
 }
 
-func (s *scripted) Placement(_ context.Context, tenant, kb string) (operator.ClusterPlacement, error) {
-	return s.placement, s.note("placement %q %q", tenant, kb)
+func (s *scripted) Placement(_ context.Context, tenant, kb string) (*v1.Placement, error) {
+	return nil, s.note("placement %q %q", tenant, kb)
 }
 
-func (s *scripted) Activations(_ context.Context, q operator.ActivationQuery) (operator.ClusterActivations, error) {
-	return s.activations, s.note("activations %q %q %q %d", q.Node, q.Tenant, q.After, q.Limit)
+func (s *scripted) Activations(_ context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
+	return &v1.ListActivationsResponse{NextPageToken: s.next}, s.note("activations %q %q %q %d", q.Node, q.Tenant, q.After, q.Limit)
 }
 
-func (s *scripted) Health(context.Context) (operator.ClusterHealth, error) {
-	return s.health, s.note("health")
+func (s *scripted) Health(context.Context) (*v1.ClusterHealth, error) {
+	return nil, s.note("health")
 }
 
-func (s *scripted) Map(context.Context, string) (operator.ClusterMap, error) {
-	return operator.ClusterMap{Health: s.health}, s.note("map")
+func (s *scripted) Map(context.Context, string) (*v1.GetClusterMapResponse, error) {
+	return &v1.GetClusterMapResponse{}, s.note("map")
 }
 
-func (s *scripted) Advice(context.Context) ([]operator.ClusterAdvice, []string, error) {
-	return s.advice, []string{"n2"}, s.note("advice")
+func (s *scripted) Advice(context.Context) (*v1.GetAdviceResponse, error) {
+	return &v1.GetAdviceResponse{}, s.note("advice")
 }
 
 func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.Figures, report.Figures, error) {
@@ -110,9 +97,8 @@ func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.
 	return []report.Figures{day}, day, s.note("report %q %d", tenant, days)
 }
 
-func (s *scripted) ScalingPlan(_ context.Context, sizes []operator.ScalingSize) (operator.ScalingPlan, error) {
-	s.sizes = sizes
-	return s.scaling, s.note("scaling %d", len(sizes))
+func (s *scripted) ScalingPlan(_ context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
+	return &v1.GetScalingPlanResponse{}, s.note("scaling %d", len(sizes))
 }
 
 func (s *scripted) Drain(_ context.Context, node string) error { return s.note("drain %q", node) }
@@ -121,20 +107,20 @@ func (s *scripted) Relocate(_ context.Context, tenant, node string) error {
 	return s.note("relocate %q %q", tenant, node)
 }
 
-func (s *scripted) Rebalance(_ context.Context, dryRun bool) ([]operator.ClusterMove, error) {
-	return s.moves, s.note("rebalance %v", dryRun)
+func (s *scripted) Rebalance(_ context.Context, dryRun bool) ([]*v1.TenantMove, error) {
+	return nil, s.note("rebalance %v", dryRun)
 }
 
-func (s *scripted) DeadLetters(_ context.Context, after string, limit int) ([]operator.ClusterDeadLetter, string, error) {
-	return s.letters, s.next, s.note("dead letters %q %d", after, limit)
+func (s *scripted) DeadLetters(_ context.Context, after string, limit int) ([]*v1.DeadLetter, string, error) {
+	return nil, s.next, s.note("dead letters %q %d", after, limit)
 }
 
 func (s *scripted) DeadLetter(_ context.Context, tenant, kb, document string) error {
 	return s.note("dead letter %q %q %q", tenant, kb, document)
 }
 
-func (s *scripted) Drop(_ context.Context, p journal.CachePattern) (operator.CacheDrop, error) {
-	return s.dropped, s.note("drop %q %q %q", p.Kind, p.Tenant, p.KnowledgeBase)
+func (s *scripted) Drop(_ context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error) {
+	return &v1.InvalidateCacheResponse{}, s.note("drop %q %q %q", p.Kind, p.Tenant, p.KnowledgeBase)
 }
 
 // startCluster is a gateway with a scripted cluster, and an operator's client.
@@ -154,118 +140,41 @@ func same(t *testing.T, got, want proto.Message) {
 
 func TestNodesAreListedByNameInPages_A7(t *testing.T) {
 	_, s, c := startCluster(t)
-	started := time.Unix(1_800_000_000, 0).UTC()
-	s.nodes = []operator.ClusterNode{
-		{Name: "n3", Boot: "c", State: operator.NodeAbsent, GossipState: operator.GossipSuspect},
-		{Name: "n1", Boot: "b", State: operator.NodeDead, GossipState: operator.GossipGone, Problems: []string{"its lease expired"}},
-		{
-			Name: "n1", Boot: "a", API: "h:1", Actors: "h:2", Gossip: "h:3", Zone: "z", Roles: []string{"gateway", "host"},
-			State: operator.NodeLive, GossipState: operator.GossipAlive, Version: "v1", Load: 0.5, Partitions: 7, Activations: 8,
-			PendingHandover: 9, LeaseAge: 250 * time.Millisecond, Started: started, Self: true,
-		},
+	s.nodes = []*v1.Node{{Id: "n3#c"}, {Id: "n1#b"}, {Id: "n1#a"}}
+	token := ""
+	for i, want := range []string{"n1#a", "n1#b", "n3#c"} {
+		page, err := c.ListNodes(t.Context(), &v1.ListNodesRequest{PageSize: 1, PageToken: token})
+		if token = page.GetNextPageToken(); err != nil || len(page.GetNodes()) != 1 || page.GetNodes()[0].GetId() != want || (token == "") != (i == 2) {
+			t.Fatalf("page %d: %v, %v", i, page, err)
+		}
 	}
-	first, err := c.ListNodes(t.Context(), &v1.ListNodesRequest{PageSize: 1})
-	if err != nil || first.GetNextPageToken() == "" {
-		t.Fatalf("%v %v", first, err)
-	}
-	same(t, first.GetNodes()[0], &v1.Node{
-		Name: "nodes/n1", Id: "n1#a", ApiAddress: "h:1", ActorsAddress: "h:2", GossipAddress: "h:3", Zone: "z",
-		Roles: []string{"gateway", "host"}, State: v1.NodeState_NODE_STATE_LIVE, Gossip: v1.GossipState_GOSSIP_STATE_ALIVE,
-		Version: "v1", Load: 0.5, Healthy: true, Partitions: 7, Activations: 8, PendingHandovers: 9,
-		LeaseAge: durationpb.New(250 * time.Millisecond), StartTime: timestamppb.New(started), Self: true,
-	})
-	second, err := c.ListNodes(t.Context(), &v1.ListNodesRequest{PageSize: 1, PageToken: first.GetNextPageToken()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	same(t, second.GetNodes()[0], &v1.Node{
-		Name: "nodes/n1", Id: "n1#b", State: v1.NodeState_NODE_STATE_DEAD, Gossip: v1.GossipState_GOSSIP_STATE_GONE,
-		Problems: []string{"its lease expired"},
-	})
-	third, err := c.ListNodes(t.Context(), &v1.ListNodesRequest{PageToken: second.GetNextPageToken()})
-	if err != nil || third.GetNextPageToken() != "" || len(third.GetNodes()) != 1 || third.GetNodes()[0].GetId() != "n3#c" {
-		t.Errorf("%v %v", third, err)
-	}
-	if s.nodes[0].Name != "n3" {
+	if s.nodes[0].GetId() != "n3#c" {
 		t.Error("the cluster's own list was changed")
 	}
 }
 
-func TestTheViewIsShownWhole_A7(t *testing.T) {
-	_, s, c := startCluster(t)
-	at := time.Unix(1_800_000_000, 0).UTC()
-	s.view = operator.ClusterView{
-		Version: 12, Round: 3, Rounds: 10, Fingerprint: "f", CommittedAt: at,
-		Members: []operator.ClusterMember{
-			{Name: "n1", Boot: "a", Actors: "h:2", Zone: "z", State: operator.NodeDraining},
-			{Name: "n2", Boot: "b", State: operator.NodeJoining}, {Name: "n3", Boot: "c", State: operator.NodeLeft},
-		},
-		Overrides: []operator.ClusterOverride{{Tenant: "acme", Node: "n2"}},
-	}
-	got, err := c.GetView(t.Context(), &v1.GetViewRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	same(t, got.GetView(), &v1.ClusterView{
-		Version: 12, Round: 3, RoundCount: 10, Fingerprint: "f", CommitTime: timestamppb.New(at),
-		Members: []*v1.ViewMember{
-			{Node: "nodes/n1", Id: "n1#a", Address: "h:2", Zone: "z", State: v1.NodeState_NODE_STATE_DRAINING},
-			{Node: "nodes/n2", Id: "n2#b", State: v1.NodeState_NODE_STATE_JOINING}, {Node: "nodes/n3", Id: "n3#c", State: v1.NodeState_NODE_STATE_LEFT},
-		},
-		Overrides: []*v1.ViewOverride{{Tenant: "tenants/acme", Node: "nodes/n2"}},
-	})
-}
-
 func TestPlacementTakesNamesAndIDs_A7(t *testing.T) {
 	_, s, c := startCluster(t)
-	at := time.Unix(1_800_000_000, 0).UTC()
-	s.placement = operator.ClusterPlacement{
-		Partition: 17, Partitions: 1021, Node: "n2", TableNode: "n1", Overridden: true, Active: proto.Bool(false),
-		View: 12, Since: 9, SinceTime: at, Holder: "n2#b", Epoch: 4,
-	}
-	for _, req := range []*v1.GetPlacementRequest{
-		{Tenant: "acme", KnowledgeBase: "handbook"}, {Tenant: "tenants/acme", KnowledgeBase: "knowledgeBases/handbook"},
+	for req, want := range map[*v1.GetPlacementRequest]string{
+		{Tenant: "acme", KnowledgeBase: "handbook"}:                        `placement "acme" "handbook"`,
+		{Tenant: "tenants/acme", KnowledgeBase: "knowledgeBases/handbook"}: `placement "acme" "handbook"`,
+		{Tenant: "acme"}: `placement "acme" ""`,
 	} {
-		got, err := c.GetPlacement(t.Context(), req)
-		if err != nil || s.last() != `placement "acme" "handbook"` {
-			t.Fatalf("asked %s, %v", s.last(), err)
+		if _, err := c.GetPlacement(t.Context(), req); err != nil || s.last() != want {
+			t.Errorf("%v: asked %s, %v", req, s.last(), err)
 		}
-		same(t, got.GetPlacement(), &v1.Placement{
-			Tenant: "tenants/acme", KnowledgeBase: "knowledgeBases/handbook", Partition: 17, PartitionCount: 1021,
-			Node: "nodes/n2", TableNode: "nodes/n1", Overridden: true, Active: proto.Bool(false),
-			ViewVersion: 12, SinceVersion: 9, SinceTime: timestamppb.New(at), Holder: "n2#b", Epoch: 4,
-		})
 	}
-	s.placement = operator.ClusterPlacement{Node: "n1", TableNode: "n1"}
-	got, err := c.GetPlacement(t.Context(), &v1.GetPlacementRequest{Tenant: "acme"})
-	if err != nil || s.last() != `placement "acme" ""` {
-		t.Fatalf("asked %s, %v", s.last(), err)
-	}
-	same(t, got.GetPlacement(), &v1.Placement{Tenant: "tenants/acme", Node: "nodes/n1", TableNode: "nodes/n1"})
 }
 
 func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 	_, s, c := startCluster(t)
-	at := time.Unix(1_800_000_000, 0).UTC()
-	s.activations = operator.ClusterActivations{
-		Items: []operator.ClusterActivation{{
-			Node: "n1", Kind: "kb", Tenant: "acme", ID: "handbook", Since: at, Idle: time.Second, Queued: 1, Pending: 2, Served: 3, Stopping: true,
-		}},
-		Next: "n1/kb/acme/handbook", Unreachable: []string{"n2"},
-	}
+	s.next = "n1/kb/acme/handbook"
 	first, err := c.ListActivations(t.Context(), &v1.ListActivationsRequest{Node: "nodes/n1", Tenant: "tenants/acme", PageSize: 7})
 	if err != nil || s.last() != `activations "n1" "acme" "" 7` {
 		t.Fatalf("asked %s, %v", s.last(), err)
 	}
 	token := first.GetNextPageToken()
-	same(t, first, &v1.ListActivationsResponse{
-		Activations: []*v1.Activation{{
-			Node: "nodes/n1", Kind: "kb", Tenant: "tenants/acme", Id: "handbook", StartTime: timestamppb.New(at),
-			Idle: durationpb.New(time.Second), Queued: 1, Pending: 2, Served: 3, Stopping: true,
-		}},
-		NextPageToken: token, UnreachableNodes: []string{"nodes/n2"},
-	})
-	s.activations.Next = ""
+	s.next = ""
 	next, err := c.ListActivations(t.Context(), &v1.ListActivationsRequest{Node: "n1", Tenant: "acme", PageToken: token})
 	if err != nil || s.last() != `activations "n1" "acme" "n1/kb/acme/handbook" 50` || next.GetNextPageToken() != "" {
 		t.Errorf("asked %s, got %v, %v", s.last(), next, err)
@@ -288,44 +197,13 @@ func TestActivationsPageWithinTheirQuery_A7(t *testing.T) {
 	}
 }
 
-func TestHealthIsItsWorstProblem_A7(t *testing.T) {
+func TestAnUpgradeCanBeADryRun_H3(t *testing.T) {
 	_, s, c := startCluster(t)
-	sick := operator.HealthProblem{Reason: operator.HealthSick, Message: "disk full", State: operator.HealthDegraded, Node: "n1", Count: 3}
-	down := operator.HealthProblem{Reason: operator.HealthStoreUnavailable, Message: "the store does not answer", State: operator.HealthUnavailable}
-	for want, problems := range map[v1.HealthState][]operator.HealthProblem{
-		v1.HealthState_HEALTH_STATE_OK: nil, v1.HealthState_HEALTH_STATE_DEGRADED: {sick, sick},
-		v1.HealthState_HEALTH_STATE_UNAVAILABLE: {sick, down, sick},
-	} {
-		open := operator.ClusterBreaker{Node: "n1", Service: "database", Operation: "bulk", HalfOpen: len(problems) > 0, Since: time.Unix(1, 0), RetryAt: time.Unix(2, 0), Failure: "timeout", Failed: time.Unix(3, 0)}
-		s.health = operator.ClusterHealth{Problems: problems, Breakers: []operator.ClusterBreaker{open}, View: 5, Active: 3}
-		got, err := c.GetClusterHealth(t.Context(), &v1.GetClusterHealthRequest{})
-		h := got.GetHealth()
-		if err != nil || h.GetState() != want || len(h.GetProblems()) != len(problems) || h.GetViewVersion() != 5 || h.GetActiveMembers() != 3 {
-			t.Fatalf("%v, %v", got, err)
-		}
-		state := v1.BreakerState_BREAKER_STATE_OPEN
-		if open.HalfOpen {
-			state = v1.BreakerState_BREAKER_STATE_HALF_OPEN
-		}
-		same(t, h.GetBreakers()[0], &v1.Breaker{Node: "nodes/n1", Service: "database", Operation: "bulk", State: state, LastFailure: "timeout",
-			SinceTime: &timestamppb.Timestamp{Seconds: 1}, NextTryTime: &timestamppb.Timestamp{Seconds: 2}, LastFailureTime: &timestamppb.Timestamp{Seconds: 3}})
-		if len(problems) > 0 {
-			same(t, h.GetProblems()[0], &v1.HealthProblem{
-				Reason: "NODE_SICK", Message: "disk full", State: v1.HealthState_HEALTH_STATE_DEGRADED, Node: "nodes/n1", Count: 3,
-			})
-		}
-	}
-}
-
-func TestAnUpgradeIsToldAndFinished_H3(t *testing.T) {
-	_, s, c := startCluster(t)
-	s.upgrade = operator.ClusterUpgrade{Older: []string{"n2"}, Ends: time.Unix(7, 0)}
 	for _, dryRun := range []bool{true, false} {
-		got, err := c.FinishUpgrade(t.Context(), &v1.FinishUpgradeRequest{DryRun: dryRun})
+		_, err := c.FinishUpgrade(t.Context(), &v1.FinishUpgradeRequest{DryRun: dryRun})
 		if err != nil || s.last() != fmt.Sprintf("upgrade %v", dryRun) {
-			t.Fatalf("%v, asked %q", err, s.last())
+			t.Errorf("%v, asked %q", err, s.last())
 		}
-		same(t, got, &v1.FinishUpgradeResponse{OlderNodes: []string{"nodes/n2"}, FinishTime: &timestamppb.Timestamp{Seconds: 7}})
 	}
 }
 
@@ -343,22 +221,8 @@ func TestF2_UsageReachesOperators(t *testing.T) {
 	}
 }
 
-func TestAdviceReachesOperators_D3(t *testing.T) {
-	_, s, c := startCluster(t)
-	s.advice = []operator.ClusterAdvice{{Reason: operator.AdvicePoolWaits, Subject: "nodes/n1", Figure: "f", Message: "m", Command: "c"}}
-	got, err := c.GetAdvice(t.Context(), &v1.GetAdviceRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	same(t, got, &v1.GetAdviceResponse{Advice: []*v1.Advice{{Reason: "POOL_WAITS", Subject: "nodes/n1", Figure: "f", Message: "m", Command: "c"}},
-		UnreachableNodes: []string{"nodes/n2"}})
-}
-
 func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 	w, s, c := startCluster(t)
-	s.moves = []operator.ClusterMove{
-		{Tenant: "acme", From: "n1", To: "n2", Reason: operator.MoveOverloaded, ToScore: &operator.PlacementScore{Total: 0.9, Locality: 0.8, Headroom: 1, Nearness: 0.9}},
-	}
 	call := map[string]func() error{
 		`drain "n1"`: func() error {
 			_, err := c.DrainNode(t.Context(), &v1.DrainNodeRequest{Name: "nodes/n1"})
@@ -378,24 +242,15 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 			return err
 		},
 		`drop "answers" "acme" "hand*"`: func() error {
-			s.dropped = operator.CacheDrop{Nodes: []string{"n1"}, Unreachable: []string{"n2"}, Values: 7, Shared: true, SharedUnavailable: true}
-			got, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "answers/hand*", Tenant: "tenants/acme"})
-			same(t, got, &v1.InvalidateCacheResponse{Nodes: []string{"nodes/n1"}, UnreachableNodes: []string{"nodes/n2"}, ValueCount: 7,
-				SharedCache: v1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE})
+			_, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "answers/hand*", Tenant: "tenants/acme"})
 			return err
 		},
 		`drop "" "" ""`: func() error {
-			s.dropped = operator.CacheDrop{Shared: true}
-			got, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "*"})
-			same(t, got, &v1.InvalidateCacheResponse{SharedCache: v1.SharedCacheState_SHARED_CACHE_STATE_DROPPED})
+			_, err := c.InvalidateCache(t.Context(), &v1.InvalidateCacheRequest{Pattern: "*"})
 			return err
 		},
 		`rebalance false`: func() error {
-			got, err := c.Rebalance(t.Context(), &v1.RebalanceRequest{})
-			same(t, got.GetMoves()[0], &v1.TenantMove{
-				Tenant: "tenants/acme", From: "nodes/n1", To: "nodes/n2", Reason: "OVERLOADED",
-				ToScore: &v1.PlacementScore{Total: 0.9, Locality: 0.8, Headroom: 1, Nearness: 0.9},
-			})
+			_, err := c.Rebalance(t.Context(), &v1.RebalanceRequest{})
 			return err
 		},
 	}
@@ -430,18 +285,11 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 
 func TestDeadLettersAreListedInPages_A7(t *testing.T) {
 	_, s, c := startCluster(t)
-	at := time.Unix(1_800_000_000, 0).UTC()
-	s.letters = []operator.ClusterDeadLetter{
-		{Tenant: "acme", KnowledgeBase: "handbook", Document: "d1", DisplayName: "a.pdf", Reason: "QUARANTINED", Since: at},
-	}
 	s.next = "acme\x00kb\x00handbook\x00d1"
 	got, err := c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageSize: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, got.GetDeadLetters()[0], &v1.DeadLetter{
-		Tenant: "tenants/acme", Document: "knowledgeBases/handbook/documents/d1", DisplayName: "a.pdf", Reason: "QUARANTINED", Time: timestamppb.New(at),
-	})
 	if _, err = c.ListDeadLetters(t.Context(), &v1.ListDeadLettersRequest{PageToken: got.GetNextPageToken()}); err != nil ||
 		s.last() != fmt.Sprintf("dead letters %q 50", s.next) {
 		t.Errorf("asked %s, %v", s.last(), err)

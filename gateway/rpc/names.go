@@ -11,6 +11,7 @@ const (
 	TenantsPrefix        = "tenants/"
 	WorkspacesPrefix     = "workspaces/"
 	ApiKeysPrefix        = "apiKeys/"
+	NodesPrefix          = "nodes/"
 	FilesPrefix          = "files/"
 	KnowledgeBasesPrefix = "knowledgeBases/"
 	DocumentsInfix       = "/documents/"
@@ -73,4 +74,12 @@ func DocumentOwner(field, name string) (string, error) {
 func NormalizeKnowledgeBase(field string, name *string) (id string, err error) {
 	id, *name, err = ParseKnowledgeBase(field, *name)
 	return id, err
+}
+
+// Name returns the resource name of an id, and "" for none.
+func Name(prefix, id string) string {
+	if id == "" {
+		return ""
+	}
+	return prefix + id
 }

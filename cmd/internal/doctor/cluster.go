@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 const (
@@ -23,15 +25,15 @@ const (
 )
 
 // Peer checks both ports of another node. call makes a request to it, over mutual TLS if that is configured.
-func Peer(node operator.ClusterNode, call func(context.Context) error) Check {
-	return Check{"ports", "node " + node.Name, func(ctx context.Context, r *Report) {
-		if node.Gossip == "" {
-			r.Errorf("Check cluster.join and the gossip key, and open cluster.gossip for TCP and UDP.", "gossip does not know node %s", node.Name)
-		} else if err := dial(ctx, node.Gossip); err != nil {
-			r.Errorf("Open cluster.gossip between all nodes for TCP and UDP, and check cluster.advertise.", "the gossip port of node %s is unreachable: %v", node.Name, err)
+func Peer(node, gossipAddress string, call func(context.Context) error) Check {
+	return Check{"ports", "node " + node, func(ctx context.Context, r *Report) {
+		if gossipAddress == "" {
+			r.Errorf("Check cluster.join and the gossip key, and open cluster.gossip for TCP and UDP.", "gossip does not know node %s", node)
+		} else if err := dial(ctx, gossipAddress); err != nil {
+			r.Errorf("Open cluster.gossip between all nodes for TCP and UDP, and check cluster.advertise.", "the gossip port of node %s is unreachable: %v", node, err)
 		}
 		if err := call(ctx); err != nil {
-			r.Errorf(actorsFix, "the RPC port of node %s is unreachable: %v", node.Name, err)
+			r.Errorf(actorsFix, "the RPC port of node %s is unreachable: %v", node, err)
 		}
 	}}
 }
@@ -54,9 +56,9 @@ var healthFixes = map[string]string{
 func (s *Service) checkHealth(ctx context.Context, r *Report) {
 	health, err := s.Cluster.Health(ctx)
 	r.Failed(`Retry with "granary cluster health".`, err)
-	for _, p := range health.Problems {
+	for _, p := range health.GetProblems() {
 		report := r.Warnf
-		if p.State == operator.HealthUnavailable {
+		if p.State == v1.HealthState_HEALTH_STATE_UNAVAILABLE {
 			report = r.Errorf
 		}
 		report(cmp.Or(healthFixes[p.Reason], `Read the node's log. If it lacks a model, run "granary model pull" there.`), "%s: %s", p.Reason, p.Message)
@@ -65,11 +67,11 @@ func (s *Service) checkHealth(ctx context.Context, r *Report) {
 
 // checkAdvice reports what "granary cluster advise" does.
 func (s *Service) checkAdvice(ctx context.Context, r *Report) {
-	advice, _, err := s.Cluster.Advice(ctx)
+	advice, err := s.Cluster.Advice(ctx)
 	if err != nil {
 		r.Warnf("Fix the database first.", "not checked: %s", describeError(err))
 	}
-	for _, a := range advice {
+	for _, a := range advice.GetAdvice() {
 		r.Warnf(strings.TrimSpace(a.Message+" "+a.Command), "%s: %s", strings.TrimSpace(a.Reason+" "+a.Subject), a.Figure)
 	}
 }
@@ -124,14 +126,14 @@ func (s *Service) tenantsToCheck(ctx context.Context) (tenants []string, err err
 		query.Node = s.Self
 	}
 	active, err := s.Cluster.Activations(ctx, query)
-	slices.SortFunc(active.Items, func(a, b operator.ClusterActivation) int { return cmp.Compare(a.Idle, b.Idle) })
+	slices.SortFunc(active.GetActivations(), func(a, b *v1.Activation) int { return cmp.Compare(a.GetIdle().AsDuration(), b.GetIdle().AsDuration()) })
 	add := func(tenant string) {
 		if len(tenants) <= maxTenants && !slices.Contains(tenants, tenant) {
 			tenants = append(tenants, tenant)
 		}
 	}
-	for _, a := range active.Items {
-		add(a.Tenant)
+	for _, a := range active.GetActivations() {
+		add(strings.TrimPrefix(a.GetTenant(), rpc.TenantsPrefix))
 	}
 	for _, tenant := range stored {
 		add(tenant)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -23,20 +24,20 @@ type Service struct {
 	Cluster  operator.Cluster
 	Tenants  operator.TenantDirectory
 	Redactor Redactor
-	// Nodes lists the running nodes, and Ask calls [Node.Serve] on one of them.
-	Nodes  func() []operator.ClusterNode
-	Ask    func(ctx context.Context, node string, req *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error)
-	Quotas func(ctx context.Context, tenant string) ([]*v1.Quota, error)
+	// Versions returns the version of each running node by its name, and Ask calls [Node.Serve] on one of them.
+	Versions func() map[string]string
+	Ask      func(ctx context.Context, node string, req *nodev1.DiagnoseNode) (*nodev1.NodeDiagnosis, error)
+	Quotas   func(ctx context.Context, tenant string) ([]*v1.Quota, error)
 }
 
 // Diagnose implements the service.
 func (s *Service) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
-	nodes, versions := s.Nodes(), make(map[string]string)
+	versions := s.Versions()
+	nodes := slices.Sorted(maps.Keys(versions))
 	results := make([][]*v1.Finding, len(nodes)+1)
 	var asking sync.WaitGroup
 	for i, node := range nodes {
-		versions[node.Name] = cmp.Or(node.Version, "unknown")
-		asking.Go(func() { results[i] = s.diagnoseNode(ctx, node.Name) })
+		asking.Go(func() { results[i] = s.diagnoseNode(ctx, node) })
 	}
 	checks := []Check{{"health", "no problems", s.checkHealth}, {"limits", "no tenant is near a limit", s.checkLimits}, checkVersions(versions)}
 	if s.Shared {
@@ -75,7 +76,7 @@ func isEarlierRelease(err error) bool {
 // GetDiagnosticFile implements the service.
 func (s *Service) GetDiagnosticFile(ctx context.Context, req *v1.GetDiagnosticFileRequest) (*v1.GetDiagnosticFileResponse, error) {
 	node := cmp.Or(strings.TrimPrefix(req.GetNode(), "nodes/"), s.Self)
-	if !slices.ContainsFunc(s.Nodes(), func(n operator.ClusterNode) bool { return n.Name == node }) {
+	if _, ok := s.Versions()[node]; !ok {
 		return nil, kb.Errorf(kb.CodeNotFound, kb.ReasonNodeNotFound, "Node %q does not exist.", node)
 	}
 	diagnosis, err := s.Ask(ctx, node, &nodev1.DiagnoseNode{File: req})

@@ -5,19 +5,19 @@ import (
 	"testing"
 	"time"
 
-	"granary.dev/granary/gateway/service/operator"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // D3, D4: advice comes with its figure, and only where a change is worth it.
 func TestNodesAdviseByWhatTheyCounted_D3_D4(t *testing.T) {
-	pool := func(acquired, waits int64, seconds float64) []operator.ClusterAdvice {
+	pool := func(acquired, waits int64, seconds float64) []*v1.Advice {
 		return advisePool("n1", &nodev1.NodePool{Name: "commits", Max: 11, Acquired: acquired, Waits: waits, WaitSeconds: seconds})
 	}
-	reranking := func(searches, changed int64) []operator.ClusterAdvice {
+	reranking := func(searches, changed int64) []*v1.Advice {
 		return adviseReranking(&nodev1.NodeReranking{Tenant: "acme", Grain: "handbook", Searches: searches, Changed: changed, Seconds: .2 * float64(searches)})
 	}
-	for want, got := range map[string][]operator.ClusterAdvice{
+	for want, got := range map[string][]*v1.Advice{
 		"20 % of operations waited 50ms for one of 11 connections (commits)":                pool(5000, 1000, 50),
 		"reranking took 200ms on average over 500 searches and changed the top result in 3": reranking(500, 3),
 		"9 nodes can open 20 connections each, but PostgreSQL allows 97":                    adviseConnections(9, 0, 97),
@@ -28,7 +28,7 @@ func TestNodesAdviseByWhatTheyCounted_D3_D4(t *testing.T) {
 			t.Errorf("%q: %+v", want, got)
 		}
 	}
-	for why, got := range map[string][]operator.ClusterAdvice{
+	for why, got := range map[string][]*v1.Advice{
 		"few operations": pool(500, 400, 50), "few waits": pool(5000, 100, 50), "short waits": pool(5000, 1000, 1), "no waits": pool(5000, 0, 0),
 		"few searches": reranking(99, 0), "it helps": reranking(500, 50), "room enough": adviseConnections(4, 0, 97), "none": adviseConnections(0, 0, 97),
 		"a small audit log": adviseAudit(0, 99<<20, 99_999), "audit retention": adviseAudit(24*time.Hour, 1<<40, 1e9),

@@ -6,10 +6,12 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // CacheConfig bounds what a node keeps in memory because it may be asked for again.
@@ -65,7 +67,7 @@ const forgetTime = 10 * time.Second
 
 // Drop implements operator.Caches. After the first round no node puts anything into Redis that
 // it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
-func (c caches) Drop(ctx context.Context, p journal.CachePattern) (operator.CacheDrop, error) {
+func (c caches) Drop(ctx context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error) {
 	out := c.round(ctx, p)
 	if c.n.redis == nil || c.n.pause.isPaused() {
 		return out, ctx.Err()
@@ -77,23 +79,26 @@ func (c caches) Drop(ctx context.Context, p journal.CachePattern) (operator.Cach
 		c.n.log.Warn("failed to invalidate the Redis cache", "error", err)
 	}
 	again := c.round(ctx, p)
-	again.Values += out.Values
-	for _, node := range out.Unreachable {
-		if !slices.Contains(again.Unreachable, node) { // it may have put something into Redis meanwhile
-			again.Unreachable = append(again.Unreachable, node)
+	again.ValueCount += out.ValueCount
+	for _, node := range out.UnreachableNodes {
+		if !slices.Contains(again.UnreachableNodes, node) { // it may have put something into Redis meanwhile
+			again.UnreachableNodes = append(again.UnreachableNodes, node)
 		}
 	}
-	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool { return slices.Contains(again.Unreachable, node) })
-	again.Shared, again.SharedUnavailable = true, err != nil
+	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool { return slices.Contains(again.UnreachableNodes, node) })
+	if again.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_DROPPED; err != nil {
+		again.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE
+	}
 	return again, ctx.Err()
 }
 
 // round has each node drop what a pattern names.
-func (c caches) round(ctx context.Context, p journal.CachePattern) (out operator.CacheDrop) {
+func (c caches) round(ctx context.Context, p journal.CachePattern) *v1.InvalidateCacheResponse {
+	out := &v1.InvalidateCacheResponse{}
 	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}
 	var all sync.WaitGroup
 	var mu sync.Mutex
-	for _, node := range c.nodes() {
+	for _, node := range (&operators{c.n}).running() {
 		all.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, describeTime)
 			defer cancel()
@@ -101,28 +106,14 @@ func (c caches) round(ctx context.Context, p journal.CachePattern) (out operator
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				out.Unreachable = append(out.Unreachable, node)
+				out.UnreachableNodes = append(out.UnreachableNodes, rpc.NodesPrefix+node)
 				return
 			}
-			out.Nodes, out.Values = append(out.Nodes, node), out.Values+dropped.GetValues()
+			out.Nodes, out.ValueCount = append(out.Nodes, rpc.NodesPrefix+node), out.ValueCount+dropped.GetValues()
 		})
 	}
 	all.Wait()
 	slices.Sort(out.Nodes)
-	slices.Sort(out.Unreachable)
-	return out
-}
-
-// nodes names those that may have something cached.
-func (c caches) nodes() []string {
-	if !c.n.cfg.shared() {
-		return []string{c.n.cfg.Node}
-	}
-	var out []string
-	for _, node := range (&operators{c.n}).known() {
-		if mayServe(&node) {
-			out = append(out, node.Name)
-		}
-	}
+	slices.Sort(out.UnreachableNodes)
 	return out
 }

@@ -12,7 +12,6 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
@@ -131,7 +130,7 @@ type diagnostics struct{ n *Node }
 func (d diagnostics) service() *doctor.Service {
 	n := d.n
 	return &doctor.Service{Self: n.cfg.Node, Shared: n.cfg.shared(), Cluster: &operators{n}, Tenants: tenantList{n.store}, Redactor: n.cfg.redactor(),
-		Nodes: d.running, Ask: n.cluster.DiagnoseOn, Quotas: d.quotas}
+		Versions: d.versions, Ask: n.cluster.DiagnoseOn, Quotas: d.quotas}
 }
 
 func (d diagnostics) serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis {
@@ -145,10 +144,10 @@ func (d diagnostics) checks() []doctor.Check {
 	if schedule := n.schedule.Load(); schedule != nil {
 		out = append(out, doctor.BackupAge(schedule))
 	}
-	for _, peer := range d.running() {
-		if !peer.Self {
-			out = append(out, doctor.Peer(peer, func(ctx context.Context) error {
-				_, err := n.cluster.Describe(ctx, peer.Name)
+	for _, peer := range (&operators{n}).known() {
+		if n.cfg.shared() && !peer.Self && peer.mayServe() {
+			out = append(out, doctor.Peer(peer.name, peer.GossipAddress, func(ctx context.Context) error {
+				_, err := n.cluster.Describe(ctx, peer.name)
 				return err
 			}))
 		}
@@ -156,11 +155,17 @@ func (d diagnostics) checks() []doctor.Check {
 	return out
 }
 
-func (d diagnostics) running() []operator.ClusterNode {
+func (d diagnostics) versions() map[string]string {
 	if !d.n.cfg.shared() {
-		return []operator.ClusterNode{{Name: d.n.cfg.Node, Version: version(), Self: true}}
+		return map[string]string{d.n.cfg.Node: version()}
 	}
-	return slices.DeleteFunc((&operators{d.n}).known(), func(n operator.ClusterNode) bool { return !n.Self && !mayServe(&n) })
+	out := make(map[string]string)
+	for _, p := range (&operators{d.n}).known() {
+		if p.Self || p.mayServe() {
+			out[p.name] = cmp.Or(p.Version, "unknown")
+		}
+	}
+	return out
 }
 
 func (d diagnostics) quotas(ctx context.Context, tenant string) ([]*v1.Quota, error) {

@@ -5,10 +5,12 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/postgres"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // Nodes of two releases work side by side during an upgrade, and there is a way back for some
@@ -63,21 +65,21 @@ func (n *Node) stepFormat(ctx context.Context, keep time.Duration) (postgres.For
 // older names the nodes that may run and do not know the newest format.
 func (n *Node) older() (names []string) {
 	for _, node := range (&operators{n}).known() {
-		if !node.Self && mayServe(&node) && node.Format < kb.FormatNewest {
-			names = append(names, node.Name)
+		if !node.Self && node.mayServe() && node.format < kb.FormatNewest {
+			names = append(names, node.name)
 		}
 	}
 	return names
 }
 
 // FinishUpgrade implements operator.Cluster.
-func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (operator.ClusterUpgrade, error) {
+func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (*v1.FinishUpgradeResponse, error) {
 	if dryRun {
 		f, err := o.n.database.Format(ctx)
-		out := operator.ClusterUpgrade{Finished: f.Version >= kb.FormatNewest}
+		out := &v1.FinishUpgradeResponse{Finished: f.Version >= kb.FormatNewest}
 		if !out.Finished {
-			if out.Older = o.n.older(); len(out.Older) == 0 && !f.Ready.IsZero() {
-				out.Ends = f.Ready.Add(o.n.cfg.Cluster.RollbackWindow)
+			if out.OlderNodes = nodeNames(o.n.older()); len(out.OlderNodes) == 0 && !f.Ready.IsZero() {
+				out.FinishTime = timestamppb.New(f.Ready.Add(o.n.cfg.Cluster.RollbackWindow))
 			}
 		}
 		return out, err
@@ -85,13 +87,13 @@ func (o *operators) FinishUpgrade(ctx context.Context, dryRun bool) (operator.Cl
 	for {
 		f, err := o.n.stepFormat(ctx, 0)
 		if err != nil || f.Version >= kb.FormatNewest {
-			return operator.ClusterUpgrade{Finished: err == nil}, err
+			return &v1.FinishUpgradeResponse{Finished: err == nil}, err
 		}
 		if older := o.n.older(); len(older) > 0 {
-			return operator.ClusterUpgrade{}, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
+			return nil, nodeState("Some nodes still run the previous release: %s. Upgrade them first.", strings.Join(older, ", "))
 		}
 		if err := ctxtime.Sleep(ctx, time.Second); err != nil {
-			return operator.ClusterUpgrade{}, err
+			return nil, err
 		}
 	}
 }

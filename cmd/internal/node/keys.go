@@ -5,10 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // keys are the keys of tenants as operators see them.
@@ -17,29 +21,29 @@ type keys struct{ store *sealed.Store }
 var _ operator.Keys = keys{}
 
 // List implements operator.Keys.
-func (k keys) List(ctx context.Context, after string, limit int) ([]operator.TenantKeys, string, error) {
+func (k keys) List(ctx context.Context, after string, limit int) ([]*v1.TenantKeys, string, error) {
 	list, err := k.store.List(ctx, after, limit)
 	if err != nil || len(list) == 0 {
 		return nil, "", err
 	}
-	out := make([]operator.TenantKeys, len(list))
+	out := make([]*v1.TenantKeys, len(list))
 	for i, r := range list {
 		out[i] = tenantKeys(r)
 	}
 	return out, list[len(list)-1].Tenant, nil
 }
 
-func tenantKeys(r sealed.KeyInfo) operator.TenantKeys {
-	out := operator.TenantKeys{Tenant: r.Tenant, Version: r.Version, KeyID: r.Primary, MasterID: r.Master, Created: r.Created,
-		Rotated: r.Rotated, Destroyed: r.Destroyed}
-	if r.Tenant == journal.StoreKeys {
-		out.Tenant = ""
+func tenantKeys(r sealed.KeyInfo) *v1.TenantKeys {
+	out := &v1.TenantKeys{Version: r.Version, KeyId: r.Primary, MasterKeyId: r.Master, CreateTime: timestamppb.New(r.Created),
+		RotateTime: timestamppb.New(r.Rotated), Destroyed: r.Destroyed}
+	if r.Tenant != journal.StoreKeys {
+		out.Tenant = rpc.Name(rpc.TenantsPrefix, r.Tenant)
 	}
 	return out
 }
 
 // Rotate implements operator.Keys.
-func (k keys) Rotate(ctx context.Context, tenant string) (operator.TenantKeys, error) {
+func (k keys) Rotate(ctx context.Context, tenant string) (*v1.TenantKeys, error) {
 	r, err := k.store.Rotate(ctx, tenant)
 	return tenantKeys(r), keysError(err)
 }
@@ -48,16 +52,16 @@ func (k keys) Rotate(ctx context.Context, tenant string) (operator.TenantKeys, e
 const rewrapTime = 5 * time.Second
 
 // RotateMaster implements operator.Keys.
-func (k keys) RotateMaster(ctx context.Context) (string, int, bool, error) {
+func (k keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
 	done, err := k.store.RotateMaster(ctx, rewrapTime)
-	return done.Master, done.Wrapped, done.Complete, keysError(err)
+	return &v1.RotateMasterKeyResponse{MasterKeyId: done.Master, WrappedCount: int32(done.Wrapped), Complete: done.Complete}, keysError(err)
 }
 
 // Reencrypt implements operator.Keys.
-func (k keys) Reencrypt(ctx context.Context, tenant, from string) (operator.Reencryption, error) {
+func (k keys) Reencrypt(ctx context.Context, tenant, from string) (*v1.ReencryptTenantResponse, error) {
 	r, err := k.store.Reencrypt(ctx, tenant, from, rewrapTime)
-	return operator.Reencryption{Seen: r.Seen, Sealed: r.Sealed, Broken: r.Broken, Stage: r.Stage, Next: r.Next, Destroyed: r.Dropped,
-		Complete: r.Complete, NotBefore: r.NotBefore}, keysError(err)
+	return &v1.ReencryptTenantResponse{SeenCount: r.Seen, SealedCount: r.Sealed, BrokenCount: r.Broken, Stage: r.Stage, NextPageToken: r.Next,
+		DestroyedCount: int32(r.Dropped), Complete: r.Complete, NotBefore: rpc.Timestamp(r.NotBefore)}, keysError(err)
 }
 
 func keysError(err error) error {

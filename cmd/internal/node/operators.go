@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -12,11 +14,16 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cluster/gossip"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // operators is the cluster as operators see and steer it.
@@ -33,129 +40,171 @@ func (n *Node) operators() operator.Cluster {
 // describeTime bounds how long one node may take to tell how it is.
 const describeTime = time.Second
 
+// peer is a node as the view and gossip know it, and as it describes itself once asked.
+type peer struct {
+	*v1.Node
+	name   string
+	format int // the newest format of journals that it knows
+
+	breakers      []*nodev1.NodeBreaker // that are not closed
+	queue         int64                 // documents that wait to be processed
+	builds        []*v1.GenerationBuild
+	failingGrains []string // kind/tenant/id of grains that recently failed to load or commit
+}
+
+func (o *operators) newPeer(id protocol.NodeID, state v1.NodeState) *peer {
+	return &peer{name: id.Name, Node: &v1.Node{Name: rpc.NodesPrefix + id.Name, Id: id.String(), State: state, Healthy: true, Self: id.Name == o.n.cfg.Node}}
+}
+
+func (p *peer) setProblems(problems ...string) { p.Problems, p.Healthy = problems, len(problems) == 0 }
+
+// mayServe tells whether a node still runs, as far as anybody knows.
+func (p *peer) mayServe() bool {
+	return p.State != v1.NodeState_NODE_STATE_DEAD && p.State != v1.NodeState_NODE_STATE_LEFT || p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE
+}
+
+var (
+	nodeStates = map[protocol.MemberState]v1.NodeState{
+		protocol.Joining: v1.NodeState_NODE_STATE_JOINING, protocol.Live: v1.NodeState_NODE_STATE_LIVE, protocol.Draining: v1.NodeState_NODE_STATE_DRAINING,
+		protocol.Left: v1.NodeState_NODE_STATE_LEFT, protocol.Dead: v1.NodeState_NODE_STATE_DEAD,
+	}
+	gossipStates = map[gossip.State]v1.GossipState{
+		gossip.Alive: v1.GossipState_GOSSIP_STATE_ALIVE, gossip.Suspect: v1.GossipState_GOSSIP_STATE_SUSPECT,
+		gossip.Dead: v1.GossipState_GOSSIP_STATE_GONE, gossip.Left: v1.GossipState_GOSSIP_STATE_GONE,
+	}
+)
+
 // Nodes implements operator.Cluster.
-func (o *operators) Nodes(ctx context.Context) ([]operator.ClusterNode, error) {
-	if !o.n.cfg.shared() {
-		return []operator.ClusterNode{o.lone(ctx)}, nil
+func (o *operators) Nodes(ctx context.Context) (nodes []*v1.Node, err error) {
+	for _, p := range o.describeAll(ctx) {
+		nodes = append(nodes, p.Node)
 	}
-	nodes := o.known()
-	var all sync.WaitGroup
-	for i := range nodes {
-		if node := &nodes[i]; mayServe(node) {
-			all.Go(func() { o.describe(ctx, node) })
-		}
-	}
-	all.Wait()
 	return nodes, ctx.Err()
 }
 
-// mayServe tells whether a node still runs, as far as anybody knows.
-func mayServe(node *operator.ClusterNode) bool {
-	return node.State != operator.NodeDead && node.State != operator.NodeLeft || node.GossipState == operator.GossipAlive
+// describeAll asks each node that may run how it is.
+func (o *operators) describeAll(ctx context.Context) []*peer {
+	if !o.n.cfg.shared() {
+		return []*peer{o.lone(ctx)}
+	}
+	peers := o.known()
+	var all sync.WaitGroup
+	for _, p := range peers {
+		if p.mayServe() {
+			all.Go(func() { o.describe(ctx, p) })
+		}
+	}
+	all.Wait()
+	return peers
 }
 
-// known merges the view and gossip. A node that left may be back under the same
+// known merges the view and gossip, by name. A node that left may be back under the same
 // name as one that only sends calls on: gossip knows it then.
-func (o *operators) known() []operator.ClusterNode {
+func (o *operators) known() []*peer {
 	view, shares := o.n.cluster.View(), o.n.cluster.Shares()
-	byName := make(map[string]*operator.ClusterNode)
+	byName := make(map[string]*peer)
 	for i := range view.Members {
 		m := &view.Members[i]
-		byName[m.Name] = &operator.ClusterNode{Name: m.Name, Boot: m.Boot, Actors: m.Addr, Zone: m.Zone, State: operator.NodeState(m.State),
-			Partitions: shares[m.NodeID], Self: m.Name == o.n.cfg.Node}
+		p := o.newPeer(m.NodeID, nodeStates[m.State])
+		p.ActorsAddress, p.Zone, p.Partitions = m.Addr, m.Zone, int32(shares[m.NodeID])
+		byName[m.Name] = p
 	}
 	for _, g := range o.n.cluster.Gossip() {
 		id, err := protocol.ParseNodeID(g.ID)
 		if err != nil {
 			continue
 		}
-		node, there := byName[id.Name]
+		p, there := byName[id.Name]
 		gone := g.State.Gone()
 		switch {
 		case !there && gone:
 			continue
 		case !there:
-			node = &operator.ClusterNode{Name: id.Name, Boot: id.Boot, State: operator.NodeAbsent, Self: id.Name == o.n.cfg.Node}
-			byName[id.Name] = node
-		case gone && (node.Boot != id.Boot || node.GossipState == operator.GossipAlive):
-			continue // an earlier life
+			p = o.newPeer(id, v1.NodeState_NODE_STATE_ABSENT)
+			byName[id.Name] = p
+		case gone && (p.Id != id.String() || p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE):
+			continue // an earlier incarnation
 		}
-		node.GossipState = operator.GossipState(g.State.String())
-		if gone {
-			node.GossipState = operator.GossipGone
+		p.Gossip, p.ApiAddress, p.GossipAddress = gossipStates[g.State], g.Meta.API, g.Addr
+		p.Roles, p.Version, p.Load, p.format = g.Meta.Roles, g.Meta.Version, g.Meta.Load, g.Meta.Format
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b *peer) int { return strings.Compare(a.name, b.name) })
+}
+
+// running returns the names of the nodes that may run.
+func (o *operators) running() (names []string) {
+	if !o.n.cfg.shared() {
+		return []string{o.n.cfg.Node}
+	}
+	for _, p := range o.known() {
+		if p.mayServe() {
+			names = append(names, p.name)
 		}
-		node.API, node.Gossip, node.Roles, node.Version, node.Load, node.Format = g.Meta.API, g.Addr, g.Meta.Roles, g.Meta.Version, g.Meta.Load, g.Meta.Format
 	}
-	out := make([]operator.ClusterNode, 0, len(byName))
-	for _, n := range byName {
-		out = append(out, *n)
-	}
-	slices.SortFunc(out, func(a, b operator.ClusterNode) int { return strings.Compare(a.Name, b.Name) })
-	return out
+	return names
 }
 
 // describe asks a node how it is.
-func (o *operators) describe(ctx context.Context, node *operator.ClusterNode) {
+func (o *operators) describe(ctx context.Context, p *peer) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
-	d, err := o.n.cluster.Describe(ctx, node.Name)
+	d, err := o.n.cluster.Describe(ctx, p.name)
 	if err != nil {
-		node.Problems = []string{notAnswering}
+		p.setProblems(notAnswering)
 		return
 	}
-	node.Load, node.Problems, node.Activations, node.PendingHandover = d.GetLoad(), d.GetProblems(), d.GetActivations(), d.GetPending()
-	node.LeaseAge, node.Started = time.Duration(d.GetLeaseAgeMillis())*time.Millisecond, d.GetStarted().AsTime()
-	node.Breakers, node.Queue, node.Builds = clusterBreakers(node.Name, d.GetBreakers()), d.GetWork().GetQueue(), d.GetBuilds()
-	node.FailingGrains = d.GetFailingGrains()
-	if d.GetVersion() != "" {
-		node.Version = d.GetVersion()
+	p.setProblems(d.GetProblems()...)
+	p.Load, p.Activations, p.PendingHandovers = d.GetLoad(), d.GetActivations(), d.GetPending()
+	p.Version, p.StartTime = cmp.Or(d.GetVersion(), p.Version), rpc.Timestamp(d.GetStarted().AsTime())
+	p.breakers, p.queue, p.builds, p.failingGrains = d.GetBreakers(), d.GetWork().GetQueue(), d.GetBuilds(), d.GetFailingGrains()
+	if age := d.GetLeaseAgeMillis(); age != 0 {
+		p.LeaseAge = durationpb.New(time.Duration(age) * time.Millisecond)
 	}
 }
 
-func clusterBreakers(node string, open []*nodev1.NodeBreaker) []operator.ClusterBreaker {
-	out := make([]operator.ClusterBreaker, len(open))
-	for i, b := range open {
-		out[i] = operator.ClusterBreaker{Node: node, Service: b.GetService(), Operation: b.GetOperation(),
-			HalfOpen: b.GetHalfOpen(), Since: b.GetSince().AsTime(), RetryAt: b.GetAgain().AsTime(), Failure: b.GetFailure(), Failed: b.GetFailed().AsTime()}
+// nodeNames returns the resource names of nodes.
+func nodeNames(nodes []string) (names []string) {
+	for _, node := range nodes {
+		names = append(names, rpc.NodesPrefix+node)
 	}
-	return out
+	return names
 }
 
 // View implements operator.Cluster.
-func (o *operators) View(context.Context) (operator.ClusterView, error) {
+func (o *operators) View(context.Context) (*v1.ClusterView, error) {
 	v := o.n.cluster.View()
-	out := operator.ClusterView{Version: v.Version, Round: v.Round, Rounds: protocol.Rounds, Fingerprint: v.Fingerprint, CommittedAt: v.CommittedAt}
+	out := &v1.ClusterView{Version: v.Version, Round: int32(v.Round), RoundCount: protocol.Rounds, Fingerprint: v.Fingerprint, CommitTime: rpc.Timestamp(v.CommittedAt)}
 	for i := range v.Members {
 		m := &v.Members[i]
-		out.Members = append(out.Members, operator.ClusterMember{Name: m.Name, Boot: m.Boot, Actors: m.Addr, Zone: m.Zone, State: operator.NodeState(m.State)})
+		out.Members = append(out.Members, &v1.ViewMember{Node: rpc.NodesPrefix + m.Name, Id: m.NodeID.String(), Address: m.Addr, Zone: m.Zone, State: nodeStates[m.State]})
 	}
 	for _, x := range v.Overrides {
-		out.Overrides = append(out.Overrides, operator.ClusterOverride{Tenant: x.Tenant, Node: x.Node, Automatic: x.Auto})
+		out.Overrides = append(out.Overrides, &v1.ViewOverride{Tenant: rpc.TenantsPrefix + x.Tenant, Node: rpc.NodesPrefix + x.Node, Automatic: x.Auto})
 	}
 	return out, nil
 }
 
 // Placement implements operator.Cluster.
-func (o *operators) Placement(ctx context.Context, tenant, name string) (operator.ClusterPlacement, error) {
+func (o *operators) Placement(ctx context.Context, tenant, name string) (*v1.Placement, error) {
 	id := cluster.Identity{Kind: grain.KindKB, Tenant: tenant, ID: name}
 	if name == "" {
 		id = cluster.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant}
 	}
 	p, err := o.n.cluster.Placement(id)
 	if err != nil {
-		return operator.ClusterPlacement{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The name is not valid.")
+		return nil, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "The name is not valid.")
 	}
 	if p.Owner == "" {
-		return operator.ClusterPlacement{}, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
+		return nil, kb.Errorf(kb.CodeUnavailable, kb.ReasonNodeUnreachable, "The cluster has no active nodes.").After(time.Second)
 	}
-	out := operator.ClusterPlacement{Partition: p.Partition, Partitions: o.n.cluster.Partitions(), Node: p.Owner, TableNode: p.TableOwner,
-		Overridden: p.Override, View: p.View, Since: p.Tenure.Version, SinceTime: p.Tenure.CommittedAt}
-	out.Active = o.active(ctx, p.Owner, id)
+	out := &v1.Placement{Tenant: rpc.TenantsPrefix + tenant, KnowledgeBase: rpc.Name(rpc.KnowledgeBasesPrefix, name),
+		Partition: int32(p.Partition), PartitionCount: int32(o.n.cluster.Partitions()), Node: rpc.NodesPrefix + p.Owner, TableNode: rpc.Name(rpc.NodesPrefix, p.TableOwner),
+		Overridden: p.Override, Active: o.active(ctx, p.Owner, id), ViewVersion: p.View, SinceVersion: p.Tenure.Version, SinceTime: rpc.Timestamp(p.Tenure.CommittedAt)}
 	row, err := o.n.store.Owner(ctx, journal.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
 	switch {
 	case errors.Is(err, journal.ErrNotFound):
 	case err != nil:
-		return operator.ClusterPlacement{}, err
+		return nil, err
 	default:
 		if out.Epoch = row.Epoch; !row.Released {
 			out.Holder = row.Node
@@ -186,9 +235,9 @@ func activationKey(a *nodev1.NodeActivation) string {
 
 // Activations implements operator.Cluster. A position is a node and a key on it;
 // nodes come in the order of their names.
-func (o *operators) Activations(ctx context.Context, q operator.ActivationQuery) (operator.ClusterActivations, error) {
+func (o *operators) Activations(ctx context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
 	node, after, _ := strings.Cut(q.After, "|")
-	var out operator.ClusterActivations
+	out := &v1.ListActivationsResponse{}
 	for _, name := range o.hosts(q.Node) {
 		if name < node {
 			continue
@@ -198,23 +247,23 @@ func (o *operators) Activations(ctx context.Context, q operator.ActivationQuery)
 			from = after
 		}
 		r, err := o.n.cluster.ActivationsOn(ctx, name,
-			&nodev1.ListNodeActivations{After: from, Tenant: q.Tenant, Limit: int32(q.Limit - len(out.Items)), SkipVacant: q.SkipVacant})
+			&nodev1.ListNodeActivations{After: from, Tenant: q.Tenant, Limit: int32(q.Limit - len(out.Activations)), SkipVacant: q.SkipVacant})
 		if err != nil {
 			if q.Node != "" {
 				return out, nodeError(err, q.Node)
 			}
-			out.Unreachable = append(out.Unreachable, name)
+			out.UnreachableNodes = append(out.UnreachableNodes, rpc.NodesPrefix+name)
 			continue
 		}
 		last := from
 		for _, a := range r.GetActivations() {
 			last = activationKey(a)
-			out.Items = append(out.Items, operator.ClusterActivation{Node: name, Kind: a.GetKind(), Tenant: a.GetTenant(), ID: a.GetGrain(),
-				Since: a.GetSince().AsTime(), Idle: time.Duration(a.GetIdleMillis()) * time.Millisecond, Queued: int(a.GetQueued()),
-				Pending: int(a.GetPending()), Served: int64(a.GetServed()), Stopping: a.GetStopping()})
+			out.Activations = append(out.Activations, &v1.Activation{Node: rpc.NodesPrefix + name, Kind: a.GetKind(), Tenant: rpc.TenantsPrefix + a.GetTenant(), Id: a.GetGrain(),
+				StartTime: rpc.Timestamp(a.GetSince().AsTime()), Idle: durationpb.New(time.Duration(a.GetIdleMillis()) * time.Millisecond),
+				Queued: a.GetQueued(), Pending: a.GetPending(), Served: int64(a.GetServed()), Stopping: a.GetStopping()})
 		}
-		if r.GetMore() || len(out.Items) >= q.Limit {
-			out.Next = name + "|" + last
+		if r.GetMore() || len(out.Activations) >= q.Limit {
+			out.NextPageToken = name + "|" + last
 			return out, nil
 		}
 	}
@@ -285,12 +334,12 @@ func nodeError(err error, node string) error {
 }
 
 // Rebalance implements operator.Cluster.
-func (o *operators) Rebalance(ctx context.Context, dryRun bool) ([]operator.ClusterMove, error) {
+func (o *operators) Rebalance(ctx context.Context, dryRun bool) ([]*v1.TenantMove, error) {
 	moves, err := o.n.cluster.Rebalance(ctx, dryRun)
 	if err != nil {
 		return nil, nodeError(err, "")
 	}
-	out := make([]operator.ClusterMove, 0, len(moves))
+	out := make([]*v1.TenantMove, 0, len(moves))
 	for _, m := range moves {
 		out = append(out, clusterMove(m))
 	}
@@ -301,7 +350,7 @@ func (o *operators) Rebalance(ctx context.Context, dryRun bool) ([]operator.Clus
 type letterPosition struct{ T, K, I, D string }
 
 // DeadLetters implements operator.Cluster.
-func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([]operator.ClusterDeadLetter, string, error) {
+func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([]*v1.DeadLetter, string, error) {
 	var from journal.DeadLetterRow
 	if after != "" {
 		var p letterPosition
@@ -315,10 +364,10 @@ func (o *operators) DeadLetters(ctx context.Context, after string, limit int) ([
 	if err != nil {
 		return nil, "", err
 	}
-	var out []operator.ClusterDeadLetter
+	var out []*v1.DeadLetter
 	for _, r := range rows {
-		out = append(out, operator.ClusterDeadLetter{Tenant: r.Identity.Tenant, KnowledgeBase: r.Identity.ID, Document: r.Key,
-			DisplayName: r.Name, Reason: r.Reason, Since: r.Since})
+		out = append(out, &v1.DeadLetter{Tenant: rpc.TenantsPrefix + r.Identity.Tenant, Document: rpc.KnowledgeBasesPrefix + r.Identity.ID + rpc.DocumentsInfix + r.Key,
+			DisplayName: r.Name, Reason: r.Reason, Time: rpc.Timestamp(r.Since)})
 	}
 	if len(rows) < limit {
 		return out, "", nil
@@ -343,8 +392,8 @@ func (o *operators) DeadLetter(ctx context.Context, tenant, name, document strin
 	return nil
 }
 
-func clusterMove(m *nodev1.NodeMove) operator.ClusterMove {
-	out := operator.ClusterMove{Tenant: m.GetTenant(), From: m.GetFrom(), To: m.GetTo()}
+func clusterMove(m *nodev1.NodeMove) *v1.TenantMove {
+	out := &v1.TenantMove{Tenant: rpc.TenantsPrefix + m.GetTenant(), From: rpc.Name(rpc.NodesPrefix, m.GetFrom()), To: rpc.Name(rpc.NodesPrefix, m.GetTo())}
 	switch m.GetWhy() {
 	case "overloaded":
 		out.Reason = operator.MoveOverloaded
@@ -353,11 +402,11 @@ func clusterMove(m *nodev1.NodeMove) operator.ClusterMove {
 	default:
 		out.Reason = operator.MoveHome
 	}
-	score := func(s *nodev1.NodeScore) *operator.PlacementScore {
+	score := func(s *nodev1.NodeScore) *v1.PlacementScore {
 		if s == nil {
 			return nil
 		}
-		return &operator.PlacementScore{Total: s.GetTotal(), Locality: s.GetLocality(), Headroom: s.GetHeadroom(), Nearness: s.GetNearness()}
+		return &v1.PlacementScore{Total: s.GetTotal(), Locality: s.GetLocality(), Headroom: s.GetHeadroom(), Nearness: s.GetNearness()}
 	}
 	out.FromScore, out.ToScore = score(m.GetFromScore()), score(m.GetToScore())
 	return out

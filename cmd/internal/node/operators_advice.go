@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -27,18 +28,18 @@ const (
 )
 
 // Advice implements operator.Cluster.
-func (o *operators) Advice(ctx context.Context) ([]operator.ClusterAdvice, []string, error) {
+func (o *operators) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
 	found, room, err := o.n.database.Advise(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	var out []operator.ClusterAdvice
+	var out []*v1.Advice
 	for _, a := range found {
-		out = append(out, operator.ClusterAdvice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Statement})
+		out = append(out, &v1.Advice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Statement})
 	}
 	audit, err := o.auditAdvice(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	out = append(out, audit...)
 	told, unreachable := o.descriptions(ctx)
@@ -52,10 +53,10 @@ func (o *operators) Advice(ctx context.Context) ([]operator.ClusterAdvice, []str
 			out = append(out, adviseReranking(r)...)
 		}
 	}
-	return out, unreachable, ctx.Err()
+	return &v1.GetAdviceResponse{Advice: out, UnreachableNodes: nodeNames(unreachable)}, ctx.Err()
 }
 
-func (o *operators) auditAdvice(ctx context.Context) ([]operator.ClusterAdvice, error) {
+func (o *operators) auditAdvice(ctx context.Context) ([]*v1.Advice, error) {
 	size, err := o.n.database.AuditBytes(ctx)
 	if err != nil {
 		return nil, err
@@ -70,23 +71,18 @@ func (o *operators) auditAdvice(ctx context.Context) ([]operator.ClusterAdvice, 
 }
 
 // adviseAudit warns of an audit log without retention that is large or grows quickly.
-func adviseAudit(keep time.Duration, size, weeklyRequests int64) []operator.ClusterAdvice {
+func adviseAudit(keep time.Duration, size, weeklyRequests int64) []*v1.Advice {
 	if keep > 0 || size < adviceAuditBytes && weeklyRequests < adviceAuditRequests {
 		return nil
 	}
-	return []operator.ClusterAdvice{{Reason: operator.AdviceAuditUnbounded,
+	return []*v1.Advice{{Reason: operator.AdviceAuditUnbounded,
 		Figure:  fmt.Sprintf("the audit log takes %d MiB, and recorded %d requests in the last 7 days", size>>20, weeklyRequests),
 		Message: "The audit log is kept forever. Set a retention period on all nodes, and export the records that you need for longer.", Command: "audit: {keep: 8760h}"}}
 }
 
 // descriptions asks all nodes that take part.
 func (o *operators) descriptions(ctx context.Context) (told []*nodev1.NodeDescription, unreachable []string) {
-	var names []string
-	for _, n := range o.known() {
-		if mayServe(&n) {
-			names = append(names, n.Name)
-		}
-	}
+	names := o.running()
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 	answers := make([]*nodev1.NodeDescription, len(names))
@@ -104,18 +100,18 @@ func (o *operators) descriptions(ctx context.Context) (told []*nodev1.NodeDescri
 }
 
 // adviseConnections warns of a server that lets fewer connections in than the nodes may open.
-func adviseConnections(nodes, each, room int) []operator.ClusterAdvice {
+func adviseConnections(nodes, each, room int) []*v1.Advice {
 	if each == 0 {
 		each = postgres.DefaultConns
 	}
 	if nodes*each <= room {
 		return nil
 	}
-	return []operator.ClusterAdvice{{Reason: operator.AdviceConnections, Figure: fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
+	return []*v1.Advice{{Reason: operator.AdviceConnections, Figure: fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
 		Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.", Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns))}}
 }
 
-func advisePool(node string, p *nodev1.NodePool) []operator.ClusterAdvice {
+func advisePool(node string, p *nodev1.NodePool) []*v1.Advice {
 	if p.GetAcquired() < adviceAcquired || float64(p.GetWaits()) < adviceWaits*float64(p.GetAcquired()) {
 		return nil
 	}
@@ -123,17 +119,17 @@ func advisePool(node string, p *nodev1.NodePool) []operator.ClusterAdvice {
 	if each < adviceWait {
 		return nil
 	}
-	return []operator.ClusterAdvice{{Reason: operator.AdvicePoolWaits, Subject: "nodes/" + node,
+	return []*v1.Advice{{Reason: operator.AdvicePoolWaits, Subject: "nodes/" + node,
 		Figure:  fmt.Sprintf("%d %% of operations waited %v for one of %d connections (%s)", 100*p.GetWaits()/p.GetAcquired(), each.Round(time.Millisecond), p.GetMax(), p.GetName()),
 		Message: "Increase the node's connection pool, if the database has spare CPU.", Command: fmt.Sprintf("store_connections: %d", 2*postgres.DefaultConns)}}
 }
 
-func adviseReranking(r *nodev1.NodeReranking) []operator.ClusterAdvice {
+func adviseReranking(r *nodev1.NodeReranking) []*v1.Advice {
 	if r.GetSearches() < adviceSearches || float64(r.GetChanged()) >= adviceChanged*float64(r.GetSearches()) {
 		return nil
 	}
 	each := time.Duration(r.GetSeconds() / float64(r.GetSearches()) * float64(time.Second))
-	return []operator.ClusterAdvice{{Reason: operator.AdviceRerankingIdle, Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
+	return []*v1.Advice{{Reason: operator.AdviceRerankingIdle, Subject: fmt.Sprintf("tenants/%s/knowledgeBases/%s", r.GetTenant(), r.GetGrain()),
 		Figure:  fmt.Sprintf("reranking took %v on average over %d searches and changed the top result in %d", each.Round(time.Millisecond), r.GetSearches(), r.GetChanged()),
 		Message: "Reranking adds latency but rarely changes the top result. The tenant can disable it.", Command: fmt.Sprintf("granary kb update %s --rerank=false", r.GetGrain())}}
 }

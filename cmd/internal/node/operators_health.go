@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // storeTime bounds how long the store may take to show that it is there.
@@ -21,79 +23,94 @@ const deadLettersCounted = 1000
 const failingNamed = 5
 
 // Health implements operator.Cluster.
-func (o *operators) Health(ctx context.Context) (operator.ClusterHealth, error) {
-	nodes, err := o.Nodes(ctx)
-	if err != nil {
-		return operator.ClusterHealth{}, err
+func (o *operators) Health(ctx context.Context) (*v1.ClusterHealth, error) {
+	peers := o.describeAll(ctx)
+	if err := ctx.Err(); err != nil {
+		return nil, err
 	}
-	return o.judge(ctx, nodes), nil
+	return o.judge(ctx, peers), nil
+}
+
+const (
+	degraded    = v1.HealthState_HEALTH_STATE_DEGRADED    // all is served, with less than there should be
+	unavailable = v1.HealthState_HEALTH_STATE_UNAVAILABLE // something is not served
+)
+
+// healthReport collects problems. Its state is that of the worst.
+type healthReport struct{ *v1.ClusterHealth }
+
+// add records a problem. node is "" if it concerns none, and count 0 if nothing is counted.
+func (h healthReport) add(reason string, state v1.HealthState, node string, count int64, format string, args ...any) {
+	h.State = max(h.State, state)
+	h.Problems = append(h.Problems, &v1.HealthProblem{Reason: reason, State: state, Node: rpc.Name(rpc.NodesPrefix, node), Count: count, Message: fmt.Sprintf(format, args...)})
 }
 
 // judge says what is wrong with nodes and what they share.
-func (o *operators) judge(ctx context.Context, nodes []operator.ClusterNode) operator.ClusterHealth {
+func (o *operators) judge(ctx context.Context, peers []*peer) *v1.ClusterHealth {
 	v := o.n.cluster.View()
-	out := operator.ClusterHealth{View: v.Version}
-	add := func(reason string, state operator.HealthState, node string, count int64, format string, args ...any) {
-		out.Problems = append(out.Problems, operator.HealthProblem{Reason: reason, State: state, Node: node, Count: count,
-			Message: fmt.Sprintf(format, args...)})
-	}
-	o.storeHealth(ctx, add)
-	out.Problems = append(out.Problems, o.rewindProblems(ctx)...)
+	h := healthReport{&v1.ClusterHealth{State: v1.HealthState_HEALTH_STATE_OK, ViewVersion: v.Version}}
+	o.storeHealth(ctx, h)
+	o.rewindHealth(ctx, h)
 	if message := o.n.pause.message(); message != "" {
-		add(operator.HealthPaused, operator.HealthDegraded, "", 0, "%s", message)
+		h.add(operator.HealthPaused, degraded, "", 0, "%s", message)
 	}
-	for i := range nodes {
-		n := &nodes[i]
-		if n.State != operator.NodeJoining && n.State != operator.NodeLive && n.State != operator.NodeDraining {
-			continue
-		}
-		out.Active++
-		switch {
-		case n.GossipState != operator.GossipAlive && n.GossipState != operator.GossipUnknown || unanswered(n):
-			add(operator.HealthUnreachable, operator.HealthUnavailable, n.Name, int64(n.Partitions), "Node %s is not responding; it owns %d partitions.", n.Name, n.Partitions)
-		case len(n.Problems) > 0:
-			add(operator.HealthSick, operator.HealthDegraded, n.Name, 0, "Node %s: %s.", n.Name, strings.Join(n.Problems, "; "))
-		case n.LeaseAge > o.n.cfg.Cluster.Lease:
-			add(operator.HealthLeaseMissing, operator.HealthDegraded, n.Name, 0, "Node %s has not renewed its lease for %v.", n.Name, n.LeaseAge)
-		}
-		out.Breakers = append(out.Breakers, n.Breakers...)
-		for _, b := range n.Breakers {
-			add(operator.HealthDependencyAway, operator.HealthDegraded, n.Name, 0, "Node %s has an open circuit breaker for %s:%s: %s.", n.Name, b.Service, b.Operation, b.Failure)
-		}
-		if failing := n.FailingGrains; len(failing) > 0 {
-			add(operator.HealthGrainsFailing, operator.HealthUnavailable, n.Name, int64(len(failing)), "Node %s cannot load or write %s. Its log has the errors.",
-				n.Name, strings.Join(failing[:min(len(failing), failingNamed)], ", "))
-		}
-		if n.PendingHandover > 0 {
-			add(operator.HealthHandovers, operator.HealthDegraded, n.Name, n.PendingHandover, "Node %s is handing over %d grains.", n.Name, n.PendingHandover)
+	for _, p := range peers {
+		if p.State == v1.NodeState_NODE_STATE_JOINING || p.State == v1.NodeState_NODE_STATE_LIVE || p.State == v1.NodeState_NODE_STATE_DRAINING {
+			h.addMember(p, o.n.cfg.Cluster.Lease)
 		}
 	}
-	if out.Active == 0 {
-		add(operator.HealthUnreachable, operator.HealthUnavailable, "", 0, "The cluster has no active nodes.")
+	if h.ActiveMembers == 0 {
+		h.add(operator.HealthUnreachable, unavailable, "", 0, "The cluster has no active nodes.")
 	}
 	if v.Moving() {
-		add(operator.HealthMoving, operator.HealthDegraded, "", 0, "Partitions are rebalancing (round %d).", v.Round)
+		h.add(operator.HealthMoving, degraded, "", 0, "Partitions are rebalancing (round %d).", v.Round)
 	}
-	return out
+	return h.ClusterHealth
 }
 
-func unanswered(n *operator.ClusterNode) bool {
-	return len(n.Problems) == 1 && n.Problems[0] == notAnswering
+func (h healthReport) addMember(p *peer, lease time.Duration) {
+	h.ActiveMembers++
+	switch age := p.LeaseAge.AsDuration(); {
+	case p.Gossip == v1.GossipState_GOSSIP_STATE_SUSPECT || p.Gossip == v1.GossipState_GOSSIP_STATE_GONE || p.unanswered():
+		h.add(operator.HealthUnreachable, unavailable, p.name, int64(p.Partitions), "Node %s is not responding; it owns %d partitions.", p.name, p.Partitions)
+	case len(p.Problems) > 0:
+		h.add(operator.HealthSick, degraded, p.name, 0, "Node %s: %s.", p.name, strings.Join(p.Problems, "; "))
+	case age > lease:
+		h.add(operator.HealthLeaseMissing, degraded, p.name, 0, "Node %s has not renewed its lease for %v.", p.name, age)
+	}
+	for _, b := range p.breakers {
+		state := v1.BreakerState_BREAKER_STATE_OPEN
+		if b.GetHalfOpen() {
+			state = v1.BreakerState_BREAKER_STATE_HALF_OPEN
+		}
+		h.Breakers = append(h.Breakers, &v1.Breaker{Node: p.Name, Service: b.GetService(), Operation: b.GetOperation(), State: state, LastFailure: b.GetFailure(),
+			SinceTime: rpc.Timestamp(b.GetSince().AsTime()), NextTryTime: rpc.Timestamp(b.GetAgain().AsTime()), LastFailureTime: rpc.Timestamp(b.GetFailed().AsTime())})
+		h.add(operator.HealthDependencyAway, degraded, p.name, 0, "Node %s has an open circuit breaker for %s:%s: %s.", p.name, b.GetService(), b.GetOperation(), b.GetFailure())
+	}
+	if failing := p.failingGrains; len(failing) > 0 {
+		h.add(operator.HealthGrainsFailing, unavailable, p.name, int64(len(failing)), "Node %s cannot load or write %s. Its log has the errors.",
+			p.name, strings.Join(failing[:min(len(failing), failingNamed)], ", "))
+	}
+	if p.PendingHandovers > 0 {
+		h.add(operator.HealthHandovers, degraded, p.name, p.PendingHandovers, "Node %s is handing over %d grains.", p.name, p.PendingHandovers)
+	}
 }
+
+func (p *peer) unanswered() bool { return len(p.Problems) == 1 && p.Problems[0] == notAnswering }
 
 // notAnswering is the problem of a node that could not be asked.
 const notAnswering = "not responding"
 
-func (o *operators) storeHealth(ctx context.Context, add func(string, operator.HealthState, string, int64, string, ...any)) {
+func (o *operators) storeHealth(ctx context.Context, h healthReport) {
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
 	letters, err := o.n.store.DeadLetters(ctx, journal.DeadLetterRow{}, deadLettersCounted)
 	switch {
 	case err != nil && !errors.Is(err, context.Canceled):
-		add(operator.HealthStoreUnavailable, operator.HealthUnavailable, "", 0, "The store is not responding, so writes fail.")
+		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The store is not responding, so writes fail.")
 	case !o.n.isDatabaseWritable():
-		add(operator.HealthStoreUnavailable, operator.HealthUnavailable, "", 0, "The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
+		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
 	case len(letters) > 0:
-		add(operator.HealthDeadLetters, operator.HealthDegraded, "", int64(len(letters)), "%d documents failed permanently. Run granary cluster dead-letters.", len(letters))
+		h.add(operator.HealthDeadLetters, degraded, "", int64(len(letters)), "%d documents failed permanently. Run granary cluster dead-letters.", len(letters))
 	}
 }

@@ -11,8 +11,10 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cluster/scaling"
-	"granary.dev/granary/gateway/service/operator"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // survey is how the groups of the cluster are doing.
@@ -29,7 +31,7 @@ func (o *operators) survey(ctx context.Context) survey {
 	out := survey{groups: make(map[scaling.Group]scaling.Reading), shared: make(map[scaling.Group]scaling.Group), unreachable: unreachable}
 	roles := make(map[string][]string)
 	for _, n := range o.known() {
-		roles[n.Name+"#"+n.Boot] = n.Roles
+		roles[n.Id] = n.Roles
 	}
 	var api, hosts []*nodev1.NodeDescription
 	for _, d := range told {
@@ -95,28 +97,31 @@ func readingOf(nodes []*nodev1.NodeDescription, calls func(*nodev1.NodeWork) int
 	return r
 }
 
+var scalingGroups = map[scaling.Group]v1.ScalingGroup{scaling.API: v1.ScalingGroup_SCALING_GROUP_API,
+	scaling.Processing: v1.ScalingGroup_SCALING_GROUP_PROCESSING, scaling.VectorSearch: v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH}
+
 // ScalingPlan implements operator.Cluster.
-func (o *operators) ScalingPlan(ctx context.Context, sizes []operator.ScalingSize) (operator.ScalingPlan, error) {
+func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
 	seen, now := o.survey(ctx), time.Now()
-	out := operator.ScalingPlan{Unreachable: seen.unreachable}
+	out := &v1.GetScalingPlanResponse{UnreachableNodes: nodeNames(seen.unreachable)}
 	err := o.n.loads.look(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
 		for _, g := range scaling.Groups() {
-			size := operator.ScalingSize{Group: operator.ScalingGroup(g.String())}
-			if i := slices.IndexFunc(sizes, func(z operator.ScalingSize) bool { return z.Group == size.Group }); i >= 0 {
+			var size *v1.ScalingSize // what whoever runs the group knows of it
+			if i := slices.IndexFunc(sizes, func(z *v1.ScalingSize) bool { return z.GetGroup() == scalingGroups[g] }); i >= 0 {
 				size = sizes[i]
 			}
 			r := seen.groups[g]
 			if r.Instances == 0 {
-				r.Instances = size.Instances // of Qdrant, nobody else knows
+				r.Instances = int(size.GetInstances()) // of Qdrant, nobody else knows
 			}
-			s := scaling.State{Group: g, Instances: cmp.Or(size.Instances, r.Instances), Least: size.Least, Most: size.Most, Now: r,
+			s := scaling.State{Group: g, Instances: cmp.Or(int(size.GetInstances()), r.Instances), Least: int(size.GetMinInstances()), Most: int(size.GetMaxInstances()), Now: r,
 				Recent: h.Recent(now, g), Forecast: models[g].Forecast(now, r.Load), Unsettled: seen.unsettled}
-			if s.Since = scaling.Unchanged(s.Recent, r.Instances); size.Unchanged != nil {
-				s.Since = *size.Unchanged
+			if s.Since = scaling.Unchanged(s.Recent, r.Instances); size.GetUnchangedFor() != nil {
+				s.Since = size.GetUnchangedFor().AsDuration()
 			}
 			d := planned(s, scaling.Decide(s))
 			if other, ok := seen.shared[g]; ok {
-				d.SharedWith = operator.ScalingGroup(other.String())
+				d.SharedWith = scalingGroups[other]
 			}
 			out.Decisions = append(out.Decisions, d)
 		}
@@ -125,11 +130,21 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []operator.ScalingSiz
 }
 
 // planned is a decision as operators see it.
-func planned(s scaling.State, d scaling.Decision) operator.ScalingDecision {
-	out := operator.ScalingDecision{Group: operator.ScalingGroup(s.Group.String()), Instances: s.Instances, Ready: s.Now.Instances, Target: d.Target,
-		Load: s.Now.Load, Expected: s.Forecast.Load, Calendar: s.Forecast.By == scaling.ByCalendar, Latency: s.Now.Latency, Queue: s.Now.Queue}
+func planned(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
+	out := &v1.ScalingDecision{Group: scalingGroups[s.Group], Instances: int32(s.Instances), ReadyInstances: int32(s.Now.Instances), TargetInstances: int32(d.Target),
+		Load: s.Now.Load, ExpectedLoad: s.Forecast.Load, QueueLength: int64(s.Now.Queue)}
 	for _, r := range d.Reasons {
-		out.Reasons = append(out.Reasons, operator.ScalingReason{Code: r.Code, Message: r.Message})
+		out.Reasons = append(out.Reasons, &v1.ScalingReason{Reason: r.Code, Message: r.Message})
+	}
+	if s.Now.Latency > 0 {
+		out.Latency = durationpb.New(s.Now.Latency)
+	}
+	switch {
+	case s.Now.Load <= 0:
+	case s.Forecast.By == scaling.ByCalendar:
+		out.Forecast = v1.ForecastMethod_FORECAST_METHOD_CALENDAR
+	default:
+		out.Forecast = v1.ForecastMethod_FORECAST_METHOD_TREND
 	}
 	return out
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -71,8 +70,7 @@ func (n *Node) awaitTakeover(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, 3*n.cfg.timing().TTL)
 	defer cancel()
 	for wait.Err() == nil {
-		nodes, _ := (&operators{n}).Nodes(wait) // fails only when wait ends
-		if !slices.ContainsFunc(nodes, func(node operator.ClusterNode) bool { return unanswered(&node) }) {
+		if !slices.ContainsFunc((&operators{n}).describeAll(wait), (*peer).unanswered) {
 			break
 		}
 		select {

@@ -113,10 +113,10 @@ func (n *Node) reportLosses(ctx context.Context, r *recovery) error {
 	return nil
 }
 
-// rewindProblems lists the reports that no operator has acknowledged.
-func (o *operators) rewindProblems(ctx context.Context) (problems []operator.HealthProblem) {
+// rewindHealth adds the reports that no operator has acknowledged.
+func (o *operators) rewindHealth(ctx context.Context, h healthReport) {
 	if !o.n.cfg.shared() {
-		return nil
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
@@ -124,11 +124,9 @@ func (o *operators) rewindProblems(ctx context.Context) (problems []operator.Hea
 	for _, encoded := range stored {
 		var r rewind.Report
 		if json.Unmarshal(encoded, &r) == nil {
-			problems = append(problems, operator.HealthProblem{Reason: operator.HealthRewound, State: operator.HealthDegraded, Node: r.Node,
-				Count: int64(r.Journals), Message: r.String() + " Clear this with granary cluster acknowledge-rewind."})
+			h.add(operator.HealthRewound, degraded, r.Node, int64(r.Journals), "%s Clear this with granary cluster acknowledge-rewind.", r.String())
 		}
 	}
-	return problems
 }
 
 // AcknowledgeRewind implements operator.Cluster.

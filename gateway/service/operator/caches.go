@@ -13,15 +13,7 @@ import (
 // Caches drops what is cached.
 type Caches interface {
 	// Drop drops what a pattern names everywhere, and returns when it is gone.
-	Drop(ctx context.Context, p journal.CachePattern) (CacheDrop, error)
-}
-
-// CacheDrop tells where something was dropped.
-type CacheDrop struct {
-	Nodes, Unreachable []string // names
-	Values             int64    // that were in the memory of nodes
-	Shared             bool     // nodes share a cache
-	SharedUnavailable  bool     // and it did not answer
+	Drop(ctx context.Context, p journal.CachePattern) (*v1.InvalidateCacheResponse, error)
 }
 
 // InvalidateCache implements the service.
@@ -35,22 +27,5 @@ func (s operations) InvalidateCache(ctx context.Context, req *v1.InvalidateCache
 		p.Kind, p.KnowledgeBase, _ = strings.Cut(pattern, "/")
 	}
 	s.record(ctx, slog.String("pattern", req.GetPattern()), slog.String("cached_tenant", p.Tenant))
-	d, err := s.cfg.Caches.Drop(ctx, p)
-	if err != nil {
-		return nil, err
-	}
-	out := &v1.InvalidateCacheResponse{ValueCount: d.Values}
-	for _, n := range d.Nodes {
-		out.Nodes = append(out.Nodes, nodesPrefix+n)
-	}
-	for _, n := range d.Unreachable {
-		out.UnreachableNodes = append(out.UnreachableNodes, nodesPrefix+n)
-	}
-	switch {
-	case d.SharedUnavailable:
-		out.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE
-	case d.Shared:
-		out.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_DROPPED
-	}
-	return out, nil
+	return s.cfg.Caches.Drop(ctx, p)
 }

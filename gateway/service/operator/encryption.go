@@ -4,9 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"strings"
-	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/kb"
@@ -19,30 +16,13 @@ import (
 type Keys interface {
 	// List lists up to limit tenants' keys after a position, "" from the start. next
 	// is opaque and "" at the end.
-	List(ctx context.Context, after string, limit int) (list []TenantKeys, next string, err error)
-	Rotate(ctx context.Context, tenant string) (TenantKeys, error)
+	List(ctx context.Context, after string, limit int) (list []*v1.TenantKeys, next string, err error)
+	Rotate(ctx context.Context, tenant string) (*v1.TenantKeys, error)
 	// RotateMaster works for some seconds; complete is false while keys are left.
-	RotateMaster(ctx context.Context) (master string, wrapped int, complete bool, err error)
+	RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error)
 	// Reencrypt works for some seconds, from a position that is as opaque as that of List.
-	Reencrypt(ctx context.Context, tenant, from string) (Reencryption, error)
-}
-
-// Reencryption is what one call has written again.
-type Reencryption struct {
-	Seen, Sealed, Broken int64
-	Stage, Next          string // "" at the end of a pass
-	Destroyed            int    // earlier keys
-	Complete             bool
-	NotBefore            time.Time // zero: does not matter
-}
-
-// TenantKeys is what may be known of a tenant's keys.
-type TenantKeys struct {
-	Tenant           string // "": the store's own
-	Version          int64
-	KeyID, MasterID  string
-	Created, Rotated time.Time
-	Destroyed        bool
+	// Its next_page_token is such a position.
+	Reencrypt(ctx context.Context, tenant, from string) (*v1.ReencryptTenantResponse, error)
 }
 
 // encryption serves granary.v1.EncryptionService, to operators.
@@ -66,14 +46,7 @@ func (s encryption) ListKeys(ctx context.Context, req *v1.ListKeysRequest) (*v1.
 		return nil, err
 	}
 	list, next, err := keys.List(ctx, after, rpc.PageLimit(req.GetPageSize()))
-	if err != nil {
-		return nil, err
-	}
-	out := &v1.ListKeysResponse{NextPageToken: rpc.PageToken(next, "keys")}
-	for _, k := range list {
-		out.Keys = append(out.Keys, encodeKeys(k))
-	}
-	return out, nil
+	return &v1.ListKeysResponse{Keys: list, NextPageToken: rpc.PageToken(next, "keys")}, err
 }
 
 // RotateKey implements the service.
@@ -85,10 +58,7 @@ func (s encryption) RotateKey(ctx context.Context, req *v1.RotateKeyRequest) (*v
 	tenant := strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix)
 	s.record(ctx, slog.String("rotated_tenant", tenant))
 	k, err := keys.Rotate(ctx, tenant)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.RotateKeyResponse{Keys: encodeKeys(k)}, nil
+	return &v1.RotateKeyResponse{Keys: k}, err
 }
 
 // RotateMasterKey implements the service.
@@ -98,11 +68,7 @@ func (s encryption) RotateMasterKey(ctx context.Context, _ *v1.RotateMasterKeyRe
 		return nil, err
 	}
 	s.record(ctx)
-	master, wrapped, complete, err := keys.RotateMaster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.RotateMasterKeyResponse{MasterKeyId: master, WrappedCount: int32(wrapped), Complete: complete}, nil
+	return keys.RotateMaster(ctx)
 }
 
 // ReencryptTenant implements the service.
@@ -121,17 +87,6 @@ func (s encryption) ReencryptTenant(ctx context.Context, req *v1.ReencryptTenant
 	if err != nil {
 		return nil, err
 	}
-	out := &v1.ReencryptTenantResponse{SeenCount: r.Seen, SealedCount: r.Sealed, BrokenCount: r.Broken, Stage: r.Stage,
-		NextPageToken: rpc.PageToken(r.Next, "reencryption"), DestroyedCount: int32(r.Destroyed), Complete: r.Complete}
-	out.NotBefore = rpc.Timestamp(r.NotBefore)
-	return out, nil
-}
-
-func encodeKeys(k TenantKeys) *v1.TenantKeys {
-	out := &v1.TenantKeys{Version: k.Version, KeyId: k.KeyID, MasterKeyId: k.MasterID, CreateTime: timestamppb.New(k.Created),
-		RotateTime: timestamppb.New(k.Rotated), Destroyed: k.Destroyed}
-	if k.Tenant != "" {
-		out.Tenant = rpc.TenantsPrefix + k.Tenant
-	}
-	return out
+	r.NextPageToken = rpc.PageToken(r.GetNextPageToken(), "reencryption")
+	return r, nil
 }

@@ -16,8 +16,6 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-const nodesPrefix = "nodes/"
-
 // operations serves granary.v1.ClusterService, to operators.
 type operations struct{ *base }
 
@@ -65,18 +63,12 @@ func (s operations) ListNodes(ctx context.Context, req *v1.ListNodesRequest) (*v
 		return nil, err
 	}
 	// A name may stand twice for a moment: a node's previous and current incarnation.
-	key := func(n ClusterNode) string { return n.Name + "#" + n.Boot }
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n ClusterNode) bool { return key(n) <= after })
-	slices.SortFunc(nodes, func(a, b ClusterNode) int { return cmp.Compare(key(a), key(b)) })
-	out := &v1.ListNodesResponse{}
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *v1.Node) bool { return n.GetId() <= after })
+	slices.SortFunc(nodes, func(a, b *v1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	if limit := rpc.PageLimit(req.GetPageSize()); len(nodes) > limit {
-		nodes = nodes[:limit]
-		out.NextPageToken = rpc.PageToken(key(nodes[limit-1]), "nodes")
+		return &v1.ListNodesResponse{Nodes: nodes[:limit], NextPageToken: rpc.PageToken(nodes[limit-1].GetId(), "nodes")}, nil
 	}
-	for _, n := range nodes {
-		out.Nodes = append(out.Nodes, encodeNode(n))
-	}
-	return out, nil
+	return &v1.ListNodesResponse{Nodes: nodes}, nil
 }
 
 // GetView implements the service.
@@ -86,10 +78,7 @@ func (s operations) GetView(ctx context.Context, _ *v1.GetViewRequest) (*v1.GetV
 		return nil, err
 	}
 	view, err := c.View(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.GetViewResponse{View: encodeView(view)}, nil
+	return &v1.GetViewResponse{View: view}, err
 }
 
 // GetPlacement implements the service.
@@ -98,24 +87,14 @@ func (s operations) GetPlacement(ctx context.Context, req *v1.GetPlacementReques
 	if err != nil {
 		return nil, err
 	}
-	tenant := strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix)
-	id := strings.TrimPrefix(req.GetKnowledgeBase(), rpc.KnowledgeBasesPrefix)
-	p, err := c.Placement(ctx, tenant, id)
-	if err != nil {
-		return nil, err
-	}
-	out := encodePlacement(p)
-	out.Tenant = rpc.TenantsPrefix + tenant
-	if id != "" {
-		out.KnowledgeBase = rpc.KnowledgeBasesPrefix + id
-	}
-	return &v1.GetPlacementResponse{Placement: out}, nil
+	p, err := c.Placement(ctx, strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), strings.TrimPrefix(req.GetKnowledgeBase(), rpc.KnowledgeBasesPrefix))
+	return &v1.GetPlacementResponse{Placement: p}, err
 }
 
 // ListActivations implements the service.
 func (s operations) ListActivations(ctx context.Context, req *v1.ListActivationsRequest) (*v1.ListActivationsResponse, error) {
 	q := ActivationQuery{
-		Node:   strings.TrimPrefix(req.GetNode(), nodesPrefix),
+		Node:   strings.TrimPrefix(req.GetNode(), rpc.NodesPrefix),
 		Tenant: strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix),
 		Limit:  rpc.PageLimit(req.GetPageSize()),
 	}
@@ -131,14 +110,8 @@ func (s operations) ListActivations(ctx context.Context, req *v1.ListActivations
 	if err != nil {
 		return nil, err
 	}
-	out := &v1.ListActivationsResponse{NextPageToken: rpc.PageToken(page.Next, "activations", q.Node, q.Tenant)}
-	for _, a := range page.Items {
-		out.Activations = append(out.Activations, encodeActivation(a))
-	}
-	for _, n := range page.Unreachable {
-		out.UnreachableNodes = append(out.UnreachableNodes, nodesPrefix+n)
-	}
-	return out, nil
+	page.NextPageToken = rpc.PageToken(page.GetNextPageToken(), "activations", q.Node, q.Tenant)
+	return page, nil
 }
 
 // GetClusterHealth implements the service.
@@ -148,10 +121,16 @@ func (s operations) GetClusterHealth(ctx context.Context, _ *v1.GetClusterHealth
 		return nil, err
 	}
 	health, err := c.Health(ctx)
+	return &v1.GetClusterHealthResponse{Health: health}, err
+}
+
+// GetClusterMap implements the service.
+func (s operations) GetClusterMap(ctx context.Context, req *v1.GetClusterMapRequest) (*v1.GetClusterMapResponse, error) {
+	c, err := s.overview()
 	if err != nil {
 		return nil, err
 	}
-	return &v1.GetClusterHealthResponse{Health: encodeHealth(health)}, nil
+	return c.Map(ctx, strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix))
 }
 
 // FinishUpgrade implements the service.
@@ -160,15 +139,7 @@ func (s operations) FinishUpgrade(ctx context.Context, req *v1.FinishUpgradeRequ
 	if err != nil {
 		return nil, err
 	}
-	u, err := c.FinishUpgrade(ctx, req.GetDryRun())
-	if err != nil {
-		return nil, err
-	}
-	out := &v1.FinishUpgradeResponse{Finished: u.Finished, FinishTime: rpc.Timestamp(u.Ends)}
-	for _, name := range u.Older {
-		out.OlderNodes = append(out.OlderNodes, nodesPrefix+name)
-	}
-	return out, nil
+	return c.FinishUpgrade(ctx, req.GetDryRun())
 }
 
 // GetAdvice implements the service.
@@ -177,18 +148,23 @@ func (s operations) GetAdvice(ctx context.Context, _ *v1.GetAdviceRequest) (*v1.
 	if err != nil {
 		return nil, err
 	}
-	advice, unreachable, err := c.Advice(ctx)
+	return c.Advice(ctx)
+}
+
+// GetScalingPlan implements the service.
+func (s operations) GetScalingPlan(ctx context.Context, req *v1.GetScalingPlanRequest) (*v1.GetScalingPlanResponse, error) {
+	c, err := s.cluster()
 	if err != nil {
 		return nil, err
 	}
-	out := &v1.GetAdviceResponse{}
-	for _, a := range advice {
-		out.Advice = append(out.Advice, &v1.Advice{Reason: a.Reason, Subject: a.Subject, Figure: a.Figure, Message: a.Message, Command: a.Command})
+	seen := make(map[v1.ScalingGroup]bool)
+	for _, z := range req.GetSizes() {
+		if seen[z.GetGroup()] {
+			return nil, rpc.Invalid(kb.ReasonRequestInvalid, "sizes", "A group is listed twice. List each group only once.")
+		}
+		seen[z.GetGroup()] = true
 	}
-	for _, n := range unreachable {
-		out.UnreachableNodes = append(out.UnreachableNodes, nodesPrefix+n)
-	}
-	return out, nil
+	return c.ScalingPlan(ctx, req.GetSizes())
 }
 
 // DrainNode implements the service.
@@ -197,12 +173,9 @@ func (s operations) DrainNode(ctx context.Context, req *v1.DrainNodeRequest) (*v
 	if err != nil {
 		return nil, err
 	}
-	node := strings.TrimPrefix(req.GetName(), nodesPrefix)
+	node := strings.TrimPrefix(req.GetName(), rpc.NodesPrefix)
 	s.record(ctx, slog.String("node", node))
-	if err := c.Drain(ctx, node); err != nil {
-		return nil, err
-	}
-	return &v1.DrainNodeResponse{}, nil
+	return &v1.DrainNodeResponse{}, c.Drain(ctx, node)
 }
 
 // RelocateTenant implements the service.
@@ -212,12 +185,9 @@ func (s operations) RelocateTenant(ctx context.Context, req *v1.RelocateTenantRe
 		return nil, err
 	}
 	tenant := strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix)
-	node := strings.TrimPrefix(req.GetNode(), nodesPrefix)
+	node := strings.TrimPrefix(req.GetNode(), rpc.NodesPrefix)
 	s.record(ctx, slog.String("relocated_tenant", tenant), slog.String("node", node))
-	if err := c.Relocate(ctx, tenant, node); err != nil {
-		return nil, err
-	}
-	return &v1.RelocateTenantResponse{}, nil
+	return &v1.RelocateTenantResponse{}, c.Relocate(ctx, tenant, node)
 }
 
 // Rebalance implements the service.
@@ -230,14 +200,7 @@ func (s operations) Rebalance(ctx context.Context, req *v1.RebalanceRequest) (*v
 		s.record(ctx)
 	}
 	moves, err := c.Rebalance(ctx, req.GetDryRun())
-	if err != nil {
-		return nil, err
-	}
-	out := &v1.RebalanceResponse{}
-	for _, m := range moves {
-		out.Moves = append(out.Moves, encodeMove(m))
-	}
-	return out, nil
+	return &v1.RebalanceResponse{Moves: moves}, err
 }
 
 // ListDeadLetters implements the service.
@@ -251,14 +214,7 @@ func (s operations) ListDeadLetters(ctx context.Context, req *v1.ListDeadLetters
 		return nil, err
 	}
 	items, next, err := c.DeadLetters(ctx, after, rpc.PageLimit(req.GetPageSize()))
-	if err != nil {
-		return nil, err
-	}
-	out := &v1.ListDeadLettersResponse{NextPageToken: rpc.PageToken(next, "dead-letters")}
-	for _, d := range items {
-		out.DeadLetters = append(out.DeadLetters, encodeDeadLetter(d))
-	}
-	return out, nil
+	return &v1.ListDeadLettersResponse{DeadLetters: items, NextPageToken: rpc.PageToken(next, "dead-letters")}, err
 }
 
 // RetryDeadLetter implements the service.
@@ -283,8 +239,5 @@ func (s operations) RetryDeadLetter(ctx context.Context, req *v1.RetryDeadLetter
 	}
 	_, err = s.AskKnowledgeBaseWith(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{
 		ReprocessDocument: &v1.ReprocessDocumentRequest{Name: req.GetDocument()}}}, h)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.RetryDeadLetterResponse{}, nil
+	return &v1.RetryDeadLetterResponse{}, err
 }

@@ -14,10 +14,7 @@ func (s operations) ResumeCluster(ctx context.Context, _ *v1.ResumeClusterReques
 	}
 	s.record(ctx)
 	resumed, err := c.Resume(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.ResumeClusterResponse{Resumed: resumed}, nil
+	return &v1.ResumeClusterResponse{Resumed: resumed}, err
 }
 
 // AcknowledgeRewind implements the service.
@@ -28,8 +25,5 @@ func (s operations) AcknowledgeRewind(ctx context.Context, _ *v1.AcknowledgeRewi
 	}
 	s.record(ctx)
 	count, err := c.AcknowledgeRewind(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.AcknowledgeRewindResponse{ReportCount: count}, nil
+	return &v1.AcknowledgeRewindResponse{ReportCount: count}, err
 }
