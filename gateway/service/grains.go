@@ -56,6 +56,24 @@ func (b *Backend) AskKnowledgeBase(ctx context.Context, id string, msg *nodev1.K
 	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
 }
 
+// Target is the knowledge base that a request names.
+type Target struct {
+	backend *Backend
+	id      string
+	invalid error
+}
+
+// To takes the results of a function that parses a resource name.
+func (b *Backend) To(id string, invalid error) Target { return Target{b, id, invalid} }
+
+// Ask is [Backend.AskKnowledgeBase], unless the name was invalid.
+func (t Target) Ask(ctx context.Context, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
+	if t.invalid != nil {
+		return nil, t.invalid
+	}
+	return t.backend.AskKnowledgeBase(ctx, t.id, msg, key)
+}
+
 // AskForImport sends one operation of an import, under its own idempotency key.
 func (b *Backend) AskForImport(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
 	h, err := caller.NewHeader(ctx, "")

@@ -49,13 +49,8 @@ func (s documents) BatchCreateDocuments(ctx context.Context, req *v1.BatchCreate
 
 // BatchCancelDocuments implements the service.
 func (s documents) BatchCancelDocuments(ctx context.Context, req *v1.BatchCancelDocumentsRequest) (*v1.BatchCancelDocumentsResponse, error) {
-	owner, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
-	if err != nil {
-		return nil, err
-	}
-	key := rpc.TakeRequestID(&req.RequestId)
-	req.Parent = full
-	reply, err := s.AskKnowledgeBase(ctx, owner, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchCancel{BatchCancel: req}}, key)
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_BatchCancel{BatchCancel: req}}, rpc.TakeRequestID(&req.RequestId))
 	return rpc.Result(reply.GetCancelled(), err)
 }
 

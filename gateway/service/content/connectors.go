@@ -38,91 +38,64 @@ func (s connectors) ListConnectorTypes(context.Context, *v1.ListConnectorTypesRe
 
 // CreateConnector implements the service.
 func (s connectors) CreateConnector(ctx context.Context, req *v1.CreateConnectorRequest) (*v1.CreateConnectorResponse, error) {
-	id, err := normalizeParent(&req.Parent, nil)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateConnector{CreateConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateConnector{CreateConnector: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &v1.CreateConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
 }
 
 // GetConnector implements the service.
 func (s connectors) GetConnector(ctx context.Context, req *v1.GetConnectorRequest) (*v1.GetConnectorResponse, error) {
-	id, err := childOwner("connector", "name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetConnector{GetConnector: req}}, "")
+	reply, err := s.To(childOwner("connector", "name", req.GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetConnector{GetConnector: req}}, "")
 	return &v1.GetConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
 }
 
 // ListConnectors implements the service.
 func (s connectors) ListConnectors(ctx context.Context, req *v1.ListConnectorsRequest) (*v1.ListConnectorsResponse, error) {
-	id, err := normalizeParent(&req.Parent, nil)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListConnectors{ListConnectors: req}}, "")
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListConnectors{ListConnectors: req}}, "")
 	return rpc.Result(reply.GetConnectors(), err)
 }
 
 // UpdateConnector implements the service.
 func (s connectors) UpdateConnector(ctx context.Context, req *v1.UpdateConnectorRequest) (*v1.UpdateConnectorResponse, error) {
-	id, err := childOwner("connector", "connector.name", req.GetConnector().GetName())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(childOwner("connector", "connector.name", req.GetConnector().GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &v1.UpdateConnectorResponse{Connector: reply.GetConnector()}, rpc.Check(reply.GetConnector(), err)
 }
 
 // DeleteConnector implements the service.
 func (s connectors) DeleteConnector(ctx context.Context, req *v1.DeleteConnectorRequest) (*emptypb.Empty, error) {
-	id, err := childOwner("connector", "name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteConnector{DeleteConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(childOwner("connector", "name", req.GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteConnector{DeleteConnector: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // RunConnector implements the service.
 func (s connectors) RunConnector(ctx context.Context, req *v1.RunConnectorRequest) (*v1.RunConnectorResponse, error) {
-	id, err := childOwner("connector", "name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunConnector{RunConnector: req}}, rpc.TakeRequestID(&req.RequestId))
+	reply, err := s.To(childOwner("connector", "name", req.GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RunConnector{RunConnector: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &v1.RunConnectorResponse{Run: reply.GetConnectorRun()}, rpc.Check(reply.GetConnectorRun(), err)
 }
 
 // ListConnectorRuns implements the service.
 func (s connectors) ListConnectorRuns(ctx context.Context, req *v1.ListConnectorRunsRequest) (*v1.ListConnectorRunsResponse, error) {
-	id, err := childOwner("connector", "parent", req.GetParent())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListConnectorRuns{ListConnectorRuns: req}}, "")
+	reply, err := s.To(childOwner("connector", "parent", req.GetParent())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListConnectorRuns{ListConnectorRuns: req}}, "")
 	return rpc.Result(reply.GetConnectorRuns(), err)
 }
 
 // CheckConnector implements the service.
 func (s connectors) CheckConnector(ctx context.Context, req *v1.CheckConnectorRequest) (*v1.CheckConnectorResponse, error) {
-	id, err := normalizeParent(&req.Parent, req.GetConnector())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CheckConnector{CheckConnector: req}}, "")
+	reply, err := s.To(normalizeParent(&req.Parent, req.GetConnector())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CheckConnector{CheckConnector: req}}, "")
 	return &v1.CheckConnectorResponse{}, rpc.Check(reply.GetDone(), err)
 }
 
 // PreviewConnector implements the service.
 func (s connectors) PreviewConnector(ctx context.Context, req *v1.PreviewConnectorRequest) (*v1.PreviewConnectorResponse, error) {
-	id, err := normalizeParent(&req.Parent, req.GetConnector())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewConnector{PreviewConnector: req}}, "")
+	reply, err := s.To(normalizeParent(&req.Parent, req.GetConnector())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PreviewConnector{PreviewConnector: req}}, "")
 	return rpc.Result(reply.GetConnectorPreview(), err)
 }
 

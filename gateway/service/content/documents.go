@@ -18,9 +18,9 @@ type documents struct{ *service.Backend }
 
 // GetDocument implements the service.
 func (s documents) GetDocument(ctx context.Context, req *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
-	out, err := s.document(ctx, req.GetName(),
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetDocument{GetDocument: req}}, "")
-	return &v1.GetDocumentResponse{Document: out}, err
+	return &v1.GetDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
 // ListDocuments implements the service.
@@ -39,26 +39,16 @@ func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsReque
 
 // DeleteDocument implements the service.
 func (s documents) DeleteDocument(ctx context.Context, req *v1.DeleteDocumentRequest) (*emptypb.Empty, error) {
-	owner, err := rpc.DocumentOwner("name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	key := rpc.TakeRequestID(&req.RequestId)
-	reply, err := s.AskKnowledgeBase(ctx, owner,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: req}}, key)
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{DeleteDocument: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // UpdateDocument implements the service.
 func (s documents) UpdateDocument(ctx context.Context, req *v1.UpdateDocumentRequest) (*v1.UpdateDocumentResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	owner, err := rpc.DocumentOwner("document.name", req.GetDocument().GetName())
-	if err != nil {
-		return nil, err
-	}
-	out, err := s.documentOf(ctx, owner,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: req}}, key)
-	return &v1.UpdateDocumentResponse{Document: out}, err
+	reply, err := s.To(rpc.DocumentOwner("document.name", req.GetDocument().GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{UpdateDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.UpdateDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
 // BatchDeleteDocuments implements the service.
@@ -89,38 +79,28 @@ func allDocumentsOf(id, field string, names []string) error {
 
 // CancelDocument implements the service.
 func (s documents) CancelDocument(ctx context.Context, req *v1.CancelDocumentRequest) (*v1.CancelDocumentResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := s.document(ctx, req.GetName(),
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CancelDocument{CancelDocument: req}}, key)
-	return &v1.CancelDocumentResponse{Document: out}, err
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CancelDocument{CancelDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.CancelDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
 // ReprocessDocument implements the service.
 func (s documents) ReprocessDocument(ctx context.Context, req *v1.ReprocessDocumentRequest) (*v1.ReprocessDocumentResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := s.document(ctx, req.GetName(),
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{ReprocessDocument: req}}, key)
-	return &v1.ReprocessDocumentResponse{Document: out}, err
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReprocessDocument{ReprocessDocument: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.ReprocessDocumentResponse{Document: reply.GetDocument()}, rpc.Check(reply.GetDocument(), err)
 }
 
 // ListChunks implements the service.
 func (s documents) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*v1.ListChunksResponse, error) {
-	owner, err := rpc.DocumentOwner("parent", req.GetParent())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, owner,
+	reply, err := s.To(rpc.DocumentOwner("parent", req.GetParent())).Ask(ctx,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListChunks{ListChunks: req}}, "")
 	return rpc.Result(reply.GetChunks(), err)
 }
 
 // GetDocumentText implements the service.
 func (s documents) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
-	owner, err := rpc.DocumentOwner("name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, owner,
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetText{GetText: req}}, "")
 	if err := rpc.Check(reply.GetText(), err); err != nil {
 		return nil, err
@@ -129,18 +109,4 @@ func (s documents) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextR
 		return nil, kb.UpgradeUnfinished() // a node of an earlier release ignored the field
 	}
 	return reply.GetText(), nil
-}
-
-func (s documents) document(ctx context.Context, name string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.Document, error) {
-	owner, err := rpc.DocumentOwner("name", name)
-	if err != nil {
-		return nil, err
-	}
-	return s.documentOf(ctx, owner, msg, key)
-}
-
-// documentOf asks a knowledge base for what is answered with a document.
-func (s documents) documentOf(ctx context.Context, owner string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.Document, error) {
-	reply, err := s.AskKnowledgeBase(ctx, owner, msg, key)
-	return rpc.Result(reply.GetDocument(), err)
 }

@@ -32,22 +32,13 @@ func draftOwner(field, name string) (string, error) {
 
 // ask sends a call to the knowledge base that a name is of.
 func (s drafts) ask(ctx context.Context, field, name, key string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
-	owner, err := draftOwner(field, name)
-	if err != nil {
-		return nil, err
-	}
-	return s.AskKnowledgeBase(ctx, owner, m, key)
+	return s.To(draftOwner(field, name)).Ask(ctx, m, key)
 }
 
 // CreateDraft implements the service.
 func (s drafts) CreateDraft(ctx context.Context, req *v1.CreateDraftRequest) (*v1.CreateDraftResponse, error) {
-	id, full, err := rpc.ParseKnowledgeBase("parent", req.GetParent())
-	if err != nil {
-		return nil, err
-	}
-	key := req.GetRequestId()
-	req.Parent, req.RequestId = full, ""
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateDraft{CreateDraft: req}}, key)
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_CreateDraft{CreateDraft: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &v1.CreateDraftResponse{Draft: reply.GetDraft()}, rpc.Check(reply.GetDraft(), err)
 }
 
@@ -59,11 +50,8 @@ func (s drafts) GetDraft(ctx context.Context, req *v1.GetDraftRequest) (*v1.GetD
 
 // ListDrafts implements the service.
 func (s drafts) ListDrafts(ctx context.Context, req *v1.ListDraftsRequest) (*v1.ListDraftsResponse, error) {
-	id, err := rpc.NormalizeKnowledgeBase("parent", &req.Parent)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: req}}, "")
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("parent", &req.Parent)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDrafts{ListDrafts: req}}, "")
 	return rpc.Result(reply.GetDrafts(), err)
 }
 

@@ -23,9 +23,8 @@ func (s knowledgeBases) ListRevisions(ctx context.Context, req *v1.ListRevisions
 
 // RestoreKnowledgeBase implements the service.
 func (s knowledgeBases) RestoreKnowledgeBase(ctx context.Context, req *v1.RestoreKnowledgeBaseRequest) (*v1.RestoreKnowledgeBaseResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
 	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Restore{Restore: req}},
-		key, (*nodev1.KnowledgeBaseReply).GetRestored)
+		rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetRestored)
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +74,6 @@ func (s knowledgeBases) erasedSince(ctx context.Context, req *v1.RestoreKnowledg
 func askNamed[T any](ctx context.Context, s knowledgeBases, name *string, msg *nodev1.KnowledgeBaseCall, key string,
 	result func(*nodev1.KnowledgeBaseReply) *T,
 ) (*T, error) {
-	id, err := rpc.NormalizeKnowledgeBase("name", name)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("name", name)).Ask(ctx, msg, key)
 	return rpc.Result(result(reply), err)
 }

@@ -23,29 +23,22 @@ type knowledgeBases struct{ *service.Backend }
 
 // CreateKnowledgeBase implements the service.
 func (s knowledgeBases) CreateKnowledgeBase(ctx context.Context, req *v1.CreateKnowledgeBaseRequest) (*v1.CreateKnowledgeBaseResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := s.knowledgeBase(ctx, req.GetKnowledgeBaseId(),
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: req}}, key)
-	return &v1.CreateKnowledgeBaseResponse{KnowledgeBase: out}, err
+	reply, err := s.AskKnowledgeBase(ctx, req.GetKnowledgeBaseId(),
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Create{Create: req}}, rpc.TakeRequestID(&req.RequestId))
+	return &v1.CreateKnowledgeBaseResponse{KnowledgeBase: reply.GetKnowledgeBase()}, rpc.Check(reply.GetKnowledgeBase(), err)
 }
 
 // GetKnowledgeBase implements the service.
 func (s knowledgeBases) GetKnowledgeBase(ctx context.Context, req *v1.GetKnowledgeBaseRequest) (*v1.GetKnowledgeBaseResponse, error) {
-	id, err := rpc.NormalizeKnowledgeBase("name", &req.Name)
-	if err != nil {
-		return nil, err
-	}
-	out, err := s.knowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: req}}, "")
-	return &v1.GetKnowledgeBaseResponse{KnowledgeBase: out}, err
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("name", &req.Name)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: req}}, "")
+	return &v1.GetKnowledgeBaseResponse{KnowledgeBase: reply.GetKnowledgeBase()}, rpc.Check(reply.GetKnowledgeBase(), err)
 }
 
 // CheckKnowledgeBase implements the service.
 func (s knowledgeBases) CheckKnowledgeBase(ctx context.Context, req *v1.CheckKnowledgeBaseRequest) (*v1.CheckKnowledgeBaseResponse, error) {
-	id, err := rpc.NormalizeKnowledgeBase("name", &req.Name)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: req}}, "")
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("name", &req.Name)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Check{Check: req}}, "")
 	return rpc.Result(reply.GetChecked(), err)
 }
 
@@ -106,51 +99,37 @@ func (s knowledgeBases) UpdateKnowledgeBase(ctx context.Context, req *v1.UpdateK
 	}
 	key := req.GetRequestId()
 	req.KnowledgeBase.Name, req.RequestId = full, ""
-	out, err := s.knowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: req}}, key)
-	return &v1.UpdateKnowledgeBaseResponse{KnowledgeBase: out}, err
+	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Update{Update: req}}, key)
+	return &v1.UpdateKnowledgeBaseResponse{KnowledgeBase: reply.GetKnowledgeBase()}, rpc.Check(reply.GetKnowledgeBase(), err)
 }
 
 // DeleteKnowledgeBase implements the service.
 func (s knowledgeBases) DeleteKnowledgeBase(ctx context.Context, req *v1.DeleteKnowledgeBaseRequest) (*emptypb.Empty, error) {
-	id, full, err := rpc.ParseKnowledgeBase("name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	key := req.GetRequestId()
-	req.Name, req.RequestId = full, ""
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: req}}, key)
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("name", &req.Name)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: req}}, rpc.TakeRequestID(&req.RequestId))
 	return &emptypb.Empty{}, rpc.Check(reply.GetDone(), err)
 }
 
 // RebuildKnowledgeBase implements the service.
 func (s knowledgeBases) RebuildKnowledgeBase(ctx context.Context, req *v1.RebuildKnowledgeBaseRequest) (*v1.RebuildKnowledgeBaseResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Rebuild{Rebuild: req}}, rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
 	return &v1.RebuildKnowledgeBaseResponse{KnowledgeBase: out}, err
 }
 
 // ControlRebuild implements the service.
 func (s knowledgeBases) ControlRebuild(ctx context.Context, req *v1.ControlRebuildRequest) (*v1.ControlRebuildResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{ControlRebuild: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ControlRebuild{ControlRebuild: req}}, rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
 	return &v1.ControlRebuildResponse{KnowledgeBase: out}, err
 }
 
 // PromoteRebuild implements the service.
 func (s knowledgeBases) PromoteRebuild(ctx context.Context, req *v1.PromoteRebuildRequest) (*v1.PromoteRebuildResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_PromoteRebuild{PromoteRebuild: req}}, rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
 	return &v1.PromoteRebuildResponse{KnowledgeBase: out}, err
 }
 
 // RollBackKnowledgeBase implements the service.
 func (s knowledgeBases) RollBackKnowledgeBase(ctx context.Context, req *v1.RollBackKnowledgeBaseRequest) (*v1.RollBackKnowledgeBaseResponse, error) {
-	key := rpc.TakeRequestID(&req.RequestId)
-	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: req}}, key, (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
+	out, err := askNamed(ctx, s, &req.Name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_RollBack{RollBack: req}}, rpc.TakeRequestID(&req.RequestId), (*nodev1.KnowledgeBaseReply).GetKnowledgeBase)
 	return &v1.RollBackKnowledgeBaseResponse{KnowledgeBase: out}, err
-}
-
-func (s knowledgeBases) knowledgeBase(ctx context.Context, id string, msg *nodev1.KnowledgeBaseCall, key string) (*v1.KnowledgeBase, error) {
-	reply, err := s.AskKnowledgeBase(ctx, id, msg, key)
-	return rpc.Result(reply.GetKnowledgeBase(), err)
 }

@@ -220,11 +220,7 @@ func (w *watcher) send(ctx context.Context, msg *v1.WatchEventsResponse) error {
 
 // ListDocumentEvents implements the service.
 func (s events) ListDocumentEvents(ctx context.Context, req *v1.ListDocumentEventsRequest) (*v1.ListDocumentEventsResponse, error) {
-	owner, err := rpc.DocumentOwner("name", req.GetName())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, owner,
+	reply, err := s.To(rpc.DocumentOwner("name", req.GetName())).Ask(ctx,
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListDocumentEvents{ListDocumentEvents: req}}, "")
 	return rpc.Result(reply.GetDocumentEvents(), err)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -16,12 +17,8 @@ const facetHits = 100
 
 // Suggest implements the service.
 func (s searches) Suggest(ctx context.Context, req *v1.SuggestRequest) (*v1.SuggestResponse, error) {
-	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Suggest{Suggest: req}}, "")
-	return rpc.Result(reply.GetSuggestions(), err)
+	return service.Forward(ctx, s.Backend, req, "", (*nodev1.KnowledgeBaseReply).GetSuggestions,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Suggest{Suggest: req}})
 }
 
 // ListFacets implements the service.

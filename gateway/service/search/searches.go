@@ -70,10 +70,7 @@ func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest)
 
 // ListFeedback implements the service.
 func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error) {
-	id, err := rpc.NormalizeKnowledgeBase("knowledge_base", &req.KnowledgeBase)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(ctx, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{ListFeedback: req}}, "")
+	reply, err := s.To(rpc.NormalizeKnowledgeBase("knowledge_base", &req.KnowledgeBase)).Ask(ctx,
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{ListFeedback: req}}, "")
 	return rpc.Result(reply.GetFeedbackList(), err)
 }
