@@ -13,9 +13,6 @@ var ErrClosed = errors.New("search: the index is closed")
 
 // Options configure an [Index].
 type Options struct {
-	// Scanners is the node's allowance of goroutines for parallel scans, shared by its indexes. If
-	// it is nil, each search runs only on its own goroutine.
-	Scanners *Scanners
 	// Memory is the node's memory limit, against which the index counts until it is closed. Nil
 	// means no limit.
 	Memory *Memory
@@ -49,7 +46,7 @@ type Index struct {
 
 // New returns an empty index at revision 0. It starts no goroutine.
 func New(opt Options) *Index {
-	return newIndex(&View{shared: &viewShared{scanner: opt.Scanners}}, opt)
+	return newIndex(&View{shared: new(viewShared)}, opt)
 }
 
 func newIndex(v *View, opt Options) *Index {

@@ -336,7 +336,7 @@ func checkScores(t *rapid.T, v *search.View, m model, query []string) {
 
 // Readers, a writer and merges at once: every view must hold whole batches only.
 func TestINV8_SearchesSeeWholeBatchesWhileWritesAndMergesRun(t *testing.T) {
-	x := search.New(search.Options{Scanners: search.NewScanners(1)})
+	x := search.New(search.Options{})
 	defer x.Close()
 	var readers sync.WaitGroup
 	var done atomic.Bool

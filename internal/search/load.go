@@ -29,7 +29,7 @@ var (
 // read, and with the vectors that they omit.
 func Load(r io.Reader, opt Options) (*Index, error) {
 	d := newDecoder(r)
-	v := &View{shared: &viewShared{scanner: opt.Scanners}}
+	v := &View{shared: new(viewShared)}
 	d.reserved.memory, d.authentic = opt.Memory, opt.Authentic
 	err := d.run(v)
 	if err == nil {

@@ -53,7 +53,7 @@ func (s *scan) run(ctx context.Context, limit, n int) ([]neighbor, error) {
 	if len(top.items) > 0 {
 		found = s.bestOf(append(found[:limit], uncoded.score(top.items)...))
 	}
-	s.compared, s.workers = uncoded.vectors, uncoded.workers
+	s.compared = uncoded.vectors
 	s.rescored += uncoded.rescored
 	return found[:limit], nil
 }
@@ -69,7 +69,7 @@ func (s *scan) flatLimit() int {
 // splitByCodes returns a probe for each query vector whose sets have codes, and a scan of the
 // remaining sets.
 func (s *scan) splitByCodes() (probes []*probe, uncoded *scan) {
-	uncoded = &scan{scanners: s.scanners, view: s.view}
+	uncoded = &scan{view: s.view}
 	for i := range s.sources {
 		src := &s.sources[i]
 		switch {
@@ -176,7 +176,7 @@ func lead(items []scoredChunk, found []neighbor, n int) float64 {
 // fillPlan records the scan's strategy and counters in plan.
 func (s *scan) fillPlan(plan *Plan) {
 	plan.Vectors, plan.Codes, plan.Rescored = s.compared, s.probeStats.codes, s.rescored
-	plan.Exact, plan.Goroutines = s.exact, s.workers
+	plan.Exact = s.exact
 	switch {
 	case plan.Codes > 0:
 		plan.Why = fmt.Sprintf("%d vectors are too many to compare: 1-bit codes of the nearest %d of %d clusters, candidates rescored",

@@ -189,7 +189,6 @@ type Plan struct {
 	Vectors              int     // scanned
 	Codes                int     // 1-bit codes read instead of vectors
 	Rescored             int     // chunks scored with both planes
-	Goroutines           int     // that scanned
 	ExternalRequests     int     // requests to the external vector store
 	KeywordWeight        float64 // in convex fusion
 	KeywordCandidates    int

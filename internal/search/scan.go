@@ -4,53 +4,16 @@ import (
 	"context"
 	"math"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"granary.dev/granary/internal/pipeline"
 )
 
 const (
-	scanBlock          = 256    // rows per call of the kernel
-	scanTask           = 16_384 // rows a goroutine takes at a time
-	prefetchDistance   = 3      // rows prefetched while one is scored
-	minParallelVectors = 50_000 // vectors worth more than one goroutine: ~1 ms of scanning
-	maxExactVectors    = 40_000 // a flat scan of up to this many vectors proves its result exact by a second pass
+	scanBlock        = 256    // rows per call of the kernel
+	scanTask         = 16_384 // rows between two looks at the context
+	prefetchDistance = 3      // rows prefetched while one is scored
+	maxExactVectors  = 40_000 // a flat scan of up to this many vectors proves its result exact by a second pass
 )
-
-// Scanners is an allowance of extra goroutines for large scans, shared by all indexes of a node. A
-// scan takes those that are free when it starts, and never waits.
-type Scanners struct{ free atomic.Int64 }
-
-// NewScanners allows n extra goroutines. A node passes its number of cores, minus those reserved
-// for other work.
-func NewScanners(n int) *Scanners {
-	s := &Scanners{}
-	s.free.Store(int64(n))
-	return s
-}
-
-func (s *Scanners) acquire(most int) int {
-	if s == nil {
-		return 0
-	}
-	for {
-		free := s.free.Load()
-		n := min(free, int64(most))
-		if n <= 0 {
-			return 0
-		}
-		if s.free.CompareAndSwap(free, free-n) {
-			return int(n)
-		}
-	}
-}
-
-func (s *Scanners) release(n int) {
-	if s != nil {
-		s.free.Add(int64(n))
-	}
-}
 
 // source is a set of vectors that a query is compared with.
 type source struct {
@@ -77,15 +40,13 @@ type scan struct {
 	compared   int // vectors in the sets that were scanned
 	probeStats probeStats
 	rescored   int
-	workers    int
 	exact      bool
-	scanners   *Scanners
 	view       *View
 }
 
 // newScan prepares a scan of the sets that the query's vectors can be compared with.
 func (v *View) newScan(vectors []pipeline.QueryVector, allowed []bitmap) *scan {
-	s := &scan{scanners: v.shared.scanner, view: v}
+	s := &scan{view: v}
 	for i := range vectors {
 		q := quantizeQuery(vectors[i].Vector)
 		for j := range v.segs {
@@ -151,47 +112,14 @@ type task struct{ source, from, to int }
 
 // pass scans the high planes for the limit best chunks that score at least floor.
 func (s *scan) pass(ctx context.Context, limit int, floor float32) (*topK, error) {
-	var tasks []task
+	top := newTopK(s.view, limit, floor)
 	for i := range s.sources {
 		n := len(s.sources[i].set.chunks)
-		for from := 0; from < n; from += scanTask {
-			tasks = append(tasks, task{i, from, min(from+scanTask, n)})
+		for from := 0; from < n && ctx.Err() == nil; from += scanTask {
+			s.scanRows(task{i, from, min(from+scanTask, n)}, top)
 		}
 	}
-	extra := 0
-	if s.allowed >= minParallelVectors {
-		extra = s.scanners.acquire(len(tasks)/2 - 1)
-		defer s.scanners.release(extra)
-	}
-	s.workers = 1 + extra
-	var next atomic.Int64
-	work := func(top *topK) {
-		for ctx.Err() == nil {
-			i := int(next.Add(1)) - 1
-			if i >= len(tasks) {
-				return
-			}
-			s.scanRows(tasks[i], top)
-		}
-	}
-	tops := make([]*topK, s.workers)
-	var helpers sync.WaitGroup
-	for i := range tops {
-		tops[i] = newTopK(s.view, limit, floor)
-		if i > 0 {
-			helpers.Go(func() { work(tops[i]) })
-		}
-	}
-	work(tops[0])
-	helpers.Wait()
-	for _, other := range tops[1:] {
-		for _, item := range other.items {
-			if item.score >= tops[0].floor {
-				tops[0].offer(item)
-			}
-		}
-	}
-	return tops[0], ctx.Err()
+	return top, ctx.Err()
 }
 
 // scanRows scans the rows of one task.

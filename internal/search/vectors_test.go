@@ -156,28 +156,6 @@ func nth(vectors [][]float32, q []float32, n int) float64 {
 	return scores[len(scores)-n]
 }
 
-func TestP4_AParallelScanFindsTheSame(t *testing.T) {
-	random := rand.New(rand.NewPCG(3, 3))
-	all := clustered(random, minParallelVectors+scanTask, 32, 20)
-	v := vectorView(t, all, 8)
-	q := Query{Mode: ModeVector, TopN: 50, Vectors: []pipeline.QueryVector{{Vector: all[17]}}}
-	alone, err := v.Search(context.Background(), q)
-	if err != nil {
-		t.Fatal(err)
-	}
-	v.shared.scanner = NewScanners(1)
-	together, err := v.Search(context.Background(), q)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if together.Plan.Goroutines != 2 || alone.Plan.Goroutines != 1 || !slices.Equal(alone.Hits, together.Hits) {
-		t.Errorf("%d goroutines, same hits: %v", together.Plan.Goroutines, slices.Equal(alone.Hits, together.Hits))
-	}
-	if v.shared.scanner.acquire(9) != 1 {
-		t.Error("the scan did not give its allowance back")
-	}
-}
-
 func TestP4_TwoPlanesHoldAVectorToHalfAStepOfTheLowOne(t *testing.T) {
 	random := rand.New(rand.NewPCG(9, 9))
 	for _, x := range clustered(random, 50, 384, 3) {

@@ -46,8 +46,7 @@ type segView struct {
 
 // viewShared is the state that all views of one index share.
 type viewShared struct {
-	scores  sync.Pool // *accumulator
-	scanner *Scanners
+	scores sync.Pool // *accumulator
 }
 
 // Revision returns the revision of the batch that produced this view.
