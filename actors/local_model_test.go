@@ -57,7 +57,7 @@ func (w *world) localModels() *models.LocalConfig {
 		return &models.LocalConfig{}
 	}
 	f := w.faults
-	local := embed.NewLocal(localModel, dims, func() (embed.Runner, error) { return localRunner{f}, nil })
+	local := embed.NewLocal(localModel, func() (embed.Runner, error) { return localRunner{f}, nil })
 	return &models.LocalConfig{Embedders: []models.Embedder{local}, Initial: localModel}
 }
 

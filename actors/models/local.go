@@ -66,7 +66,7 @@ func (l *Local) named(name string) *Model {
 	if l.missing[name] == nil {
 		err := embed.MissingModelError(name)
 		l.log.Error("a knowledge base uses an embedding model that this node lacks; pull the model and restart the node", "model", name)
-		l.missing[name] = &Model{Embedder: embed.NewLocal(name, 0, func() (embed.Runner, error) { return nil, err }), Interim: l.interim,
+		l.missing[name] = &Model{Embedder: embed.NewLocal(name, func() (embed.Runner, error) { return nil, err }), Interim: l.interim,
 			Outage: func() service.Outage { return service.Outage{Err: err} }}
 	}
 	return l.missing[name]

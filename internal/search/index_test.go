@@ -96,8 +96,8 @@ func TestC4_VectorsComeBehindTheWordsAndNeverReviveADocument(t *testing.T) {
 	defer x.Close()
 	seg := segment(t, doc("a", 1, "wheat", "rye"))
 	apply(t, x, search.Batch{Revision: 1, Add: []*search.Segment{seg}})
-	if n := x.View().Pending(); n != 2 {
-		t.Errorf("pending %d, want 2", n)
+	if s := x.View().Stats(); s.Chunks != 2 || s.Vectors != 0 {
+		t.Errorf("before the vectors: %+v", s)
 	}
 	full, err := seg.WithVectors([]pipeline.Embedding{{Vectors: [][]float32{{1, 0}}}, {Vectors: [][]float32{{0, 1}, {1, 0}}}})
 	if err != nil {
@@ -106,15 +106,11 @@ func TestC4_VectorsComeBehindTheWordsAndNeverReviveADocument(t *testing.T) {
 	apply(t, x, search.Batch{Revision: 2, Attach: []*search.Segment{full}})
 	q := search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Vector: []float32{0, 1}}}}
 	r := find(t, x.View(), q)
-	if got := ids(r.Hits); !slices.Equal(got, []string{"a/1", "a/0"}) || x.View().Pending() != 0 || x.View().Stats().Documents != 1 {
-		t.Fatalf("got %v, pending %d", got, x.View().Pending())
+	if got := ids(r.Hits); !slices.Equal(got, []string{"a/1", "a/0"}) || x.View().Stats().Vectors != 3 || x.View().Stats().Documents != 1 {
+		t.Fatalf("got %v, %+v", got, x.View().Stats())
 	}
 	if math.Abs(r.Hits[0].Score-1) > 1e-4 || r.Hits[0].Parts.Window != 0 || !r.Plan.Exact {
 		t.Errorf("hit %+v plan %+v", r.Hits[0], r.Plan)
-	}
-	alone, ok := x.View().Extract("a")
-	if !ok || alone.Documents() != 1 || alone.Chunks() != 2 || alone.Vectors() != 3 {
-		t.Error("extract did not give the document back")
 	}
 	apply(t, x, search.Batch{Revision: 3, Remove: []string{"a"}})
 	apply(t, x, search.Batch{Revision: 4, Attach: []*search.Segment{full}})

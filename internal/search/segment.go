@@ -99,9 +99,6 @@ func (s *Segment) Attempts(yield func(id, attempt string) bool) {
 	(&View{segs: []segView{{seg: s}}}).Attempts(yield)
 }
 
-// Documents returns the number of documents in the segment.
-func (s *Segment) Documents() int { return len(s.docs) }
-
 // Chunks returns the number of chunks in the segment.
 func (s *Segment) Chunks() int { return len(s.lengths) }
 

@@ -77,25 +77,6 @@ func (v *View) Live(id string) (version int64, attempt string, ok bool) {
 	return s.descs[doc].Load().version, s.docs[doc].attempt, true
 }
 
-// Extract returns a segment that holds only one live document, so that a caller without the
-// original segment can attach vectors to it. It reads the whole segment that contains the
-// document: call it outside the mailbox.
-func (v *View) Extract(id string) (*Segment, bool) {
-	at, doc, ok := v.live(id)
-	if !ok {
-		return nil, false
-	}
-	source := v.segs[at]
-	source.deadDocs = newBitmap(len(source.seg.docs))
-	source.deadDocs.setRange(0, uint32(len(source.seg.docs)))
-	source.deadDocs[doc>>6] &^= 1 << (doc & 63)
-	source.deadChunks = newBitmap(source.seg.Chunks())
-	source.deadChunks.setRange(0, source.seg.docStart[doc])
-	source.deadChunks.setRange(source.seg.docStart[doc+1], uint32(source.seg.Chunks()))
-	merged, _ := mergeSegments([]segView{source}, &reservation{}, neverStop)
-	return merged, merged != nil && v.Err() == nil
-}
-
 // Stats describes the size of a view.
 type Stats struct {
 	Documents  int   // live
@@ -151,26 +132,6 @@ func (v *View) Attempts(yield func(id, attempt string) bool) {
 			}
 		}
 	}
-}
-
-// Pending returns how many live chunks have no vector in any space. It is 0 when semantic search
-// covers the whole index.
-func (v *View) Pending() int {
-	n := 0
-	for i := range v.segs {
-		sv := &v.segs[i]
-		has := newBitmap(sv.seg.Chunks())
-		for j := range sv.seg.vectors {
-			for _, c := range sv.seg.vectors[j].chunks {
-				has.set(c)
-			}
-		}
-		for j, w := range sv.deadChunks {
-			has[j] |= w
-		}
-		n += sv.seg.Chunks() - has.count()
-	}
-	return n
 }
 
 // layOut assigns each segment its base and computes the totals that searches need.

@@ -88,7 +88,7 @@ func (n *Node) lazyLocal(m hub.Model) *embed.Local {
 		}
 		return loaded.Close()
 	})
-	return embed.NewLocal(embed.LocalID(m.Name, m.Fingerprint), m.Dims, func() (_ embed.Runner, err error) {
+	return embed.NewLocal(embed.LocalID(m.Name, m.Fingerprint), func() (_ embed.Runner, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if stopped {

@@ -22,13 +22,3 @@ func Types() []connector.Type {
 		confluence.Type(),
 	}
 }
-
-// Lookup returns the type with a name.
-func Lookup(name string) (connector.Type, bool) {
-	for _, t := range Types() {
-		if t.Name == name {
-			return t, true
-		}
-	}
-	return connector.Type{}, false
-}

@@ -3,6 +3,7 @@ package registry_test
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,7 +53,8 @@ func TestInvalidSettingsAreNamedAndNotQuoted(t *testing.T) {
 		{"gdrive", "folder", connector.Values{"folder": "a' or name contains '", "service_account_key": "hunter2"}},
 		{"confluence", "spaces", connector.Values{"url": "https://127.0.0.1", "token": "hunter2", "spaces": `HR" or space != "`}},
 	} {
-		typ, _ := registry.Lookup(c.typ)
+		types := registry.Types()
+		typ := types[slices.IndexFunc(types, func(t connector.Type) bool { return t.Name == c.typ })]
 		_, err := typ.Open(connector.Config{Values: c.values})
 		if e, ok := err.(*connector.Error); !ok || e.Kind != connector.InvalidSetting || e.Setting != c.setting || strings.Contains(fmt.Sprint(err, c.values), "hunter2") {
 			t.Errorf("%s of %s: %#v", c.setting, c.typ, err)

@@ -180,7 +180,7 @@ func isAbbreviation(s string) bool {
 
 // lines cuts text[at.start:at.end] at line ends, without the white space at the
 // end of a line; the indentation of all but the first line is kept out too.
-func lines(text string, at span, out []span) []span {
+func lines(text string, at span) (out []span) {
 	for at.start < at.end {
 		end := at.end
 		if n := strings.IndexByte(text[at.start:at.end], '\n'); n >= 0 {

@@ -43,11 +43,11 @@ func (p *packer) chargeRepeat(size int) bool {
 func (p *packer) addTable(b pipeline.Block, lead []span, leadID int) {
 	text := p.doc.Text
 	header := trim(text, span{b.Start, max(b.Start, b.Header)})
-	names := lines(text, header, nil)
+	names := lines(text, header)
 	if len(names) > maxHeaderLines {
 		header, names = span{b.Start, b.Start}, nil
 	}
-	rows := lines(text, span{header.end, b.End}, nil)
+	rows := lines(text, span{header.end, b.End})
 	id := leadID
 	if len(names) > 0 {
 		id = p.addHead(lead, b.Start, text[header.start:header.end]+"\n")

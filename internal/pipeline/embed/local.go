@@ -59,7 +59,6 @@ type Runner interface {
 // [pipeline.SpaceLocal], whatever its language.
 type Local struct {
 	id   string
-	dims int
 	load func() (*loadedLocal, error)
 }
 
@@ -69,8 +68,8 @@ type loadedLocal struct {
 }
 
 // NewLocal returns the embedder with this [LocalID]. It calls open once, on first use.
-func NewLocal(id string, dims int, open func() (Runner, error)) *Local {
-	return &Local{id: id, dims: dims, load: sync.OnceValues(func() (*loadedLocal, error) {
+func NewLocal(id string, open func() (Runner, error)) *Local {
+	return &Local{id: id, load: sync.OnceValues(func() (*loadedLocal, error) {
 		runner, err := open()
 		if err == nil {
 			loaded := &loadedLocal{Runner: runner}

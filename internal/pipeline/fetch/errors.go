@@ -22,7 +22,7 @@ const (
 	ReasonURL              = "URL_NOT_VALID"       // cannot be fetched as written
 	ReasonAddress          = "ADDRESS_NOT_ALLOWED" // the URL holds an address that is not public
 	ReasonTooLarge         = "TOO_LARGE"           // more bytes than Config.MaxBytes
-	ReasonTooManyRedirects = "TOO_MANY_REDIRECTS"  // more than Config.MaxRedirects
+	ReasonTooManyRedirects = "TOO_MANY_REDIRECTS"  // more than maxRedirects
 	ReasonStatus           = "HTTP_STATUS"         // unexpected HTTP status; see StatusError
 	ReasonTimeout          = "TIMEOUT"             // Config.Timeout, HeaderTimeout, or the caller's deadline
 	ReasonTLS              = "TLS_FAILED"          // no trusted connection

@@ -10,7 +10,7 @@
 //   - With a configured proxy, every address of the host is checked before the request. The proxy
 //     resolves the name again, so it must block private addresses too.
 //   - No referrer is sent, and no cookies or credentials except those of [WithHeader]. At most
-//     MaxRedirects redirects are followed, meta refreshes included, each checked like the first URL.
+//     maxRedirects redirects are followed, meta refreshes included, each checked like the first URL.
 //   - At most MaxBytes decoded bytes are written, regardless of headers and compression.
 //   - Every connection is closed when Fetch returns.
 package fetch
@@ -41,7 +41,6 @@ type Config struct {
 	NAT64           []netip.Prefix // public NAT64 prefixes (RFC 6052); the embedded IPv4 address is checked
 	Ports           []uint16       // default 80, 443, 8080, 8443
 	MaxBytes        int64          // decoded bytes; default 64 MiB
-	MaxRedirects    int            // default 5; negative: none
 	Timeout         time.Duration  // of the whole fetch; default 60 s
 	HeaderTimeout   time.Duration  // from request to response header, each hop; default 15 s
 	UserAgent       string         // default "granary-fetch/1"
@@ -57,6 +56,7 @@ const (
 	dialTimeout    = 10 * time.Second // per address
 	maxAddresses   = 8                // addresses tried per host name
 	maxHeaderBytes = 64 << 10
+	maxRedirects   = 5
 )
 
 // Fetcher fetches URLs. It keeps no connections between fetches, and its
@@ -91,9 +91,6 @@ func New(c Config) *Fetcher {
 	}
 	if c.MaxBytes <= 0 {
 		c.MaxBytes = 64 << 20
-	}
-	if c.MaxRedirects == 0 {
-		c.MaxRedirects = 5
 	}
 	if c.Timeout <= 0 {
 		c.Timeout = time.Minute
@@ -159,8 +156,8 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Validat
 			}
 			return meta, err
 		}
-		if refreshes >= f.cfg.MaxRedirects {
-			return Meta{}, f.tooManyRedirects()
+		if refreshes >= maxRedirects {
+			return Meta{}, tooManyRedirects()
 		}
 		if u, err = f.parseURL(next.String()); err != nil {
 			return Meta{}, err
@@ -234,14 +231,14 @@ func tooLarge(limit int64) error {
 	return fetchError(ReasonTooLarge, fmt.Sprintf("the document exceeds the size limit of %d bytes", limit), false, nil)
 }
 
-func (f *Fetcher) tooManyRedirects() error {
-	return fetchError(ReasonTooManyRedirects, fmt.Sprintf("more than %d redirects", max(f.cfg.MaxRedirects, 0)), false, nil)
+func tooManyRedirects() error {
+	return fetchError(ReasonTooManyRedirects, fmt.Sprintf("more than %d redirects", maxRedirects), false, nil)
 }
 
 // redirect checks the next hop.
 func (f *Fetcher) redirect(req *http.Request, via []*http.Request) error {
-	if len(via) > max(f.cfg.MaxRedirects, 0) {
-		return f.tooManyRedirects()
+	if len(via) > maxRedirects {
+		return tooManyRedirects()
 	}
 	req.Header.Del("Referer")
 	setSecretHeader(req)

@@ -80,9 +80,6 @@ type Model struct {
 	compiledDir string
 }
 
-// ID returns NAME@FINGERPRINT, which identifies the model's vectors.
-func (m Model) ID() string { return m.Name + "@" + m.Fingerprint }
-
 // Open loads the model. The caller closes it. parallel is as in [transformer.Options].
 func (m Model) Open(parallel int) (*transformer.Model, error) {
 	loaded, err := transformer.Open(m.Dir, transformer.Options{CompiledDir: m.compiledDir, Fingerprint: m.Fingerprint, Parallel: parallel})

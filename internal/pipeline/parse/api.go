@@ -23,19 +23,13 @@ type (
 
 // Reasons of failures, which package core explains.
 const (
-	ReasonUnsupported     = core.ReasonUnsupported
-	ReasonTooLarge        = core.ReasonTooLarge
-	ReasonTextTooLarge    = core.ReasonTextTooLarge
-	ReasonArchiveTooLarge = core.ReasonArchiveTooLarge
-	ReasonTooDeep         = core.ReasonTooDeep
-	ReasonTooManyPages    = core.ReasonTooManyPages
-	ReasonMalformed       = core.ReasonMalformed
-	ReasonEncrypted       = core.ReasonEncrypted
-	ReasonEncryptedPDF    = core.ReasonEncryptedPDF
-	ReasonTimeout         = core.ReasonTimeout
-	ReasonOutOfMemory     = core.ReasonOutOfMemory
-	ReasonCrashed         = core.ReasonCrashed
-	OCRTimeUsedUp         = core.OCRTimeUsedUp
+	ReasonTooLarge     = core.ReasonTooLarge
+	ReasonTextTooLarge = core.ReasonTextTooLarge
+	ReasonMalformed    = core.ReasonMalformed
+	ReasonTimeout      = core.ReasonTimeout
+	ReasonOutOfMemory  = core.ReasonOutOfMemory
+	ReasonCrashed      = core.ReasonCrashed
+	OCRTimeUsedUp      = core.OCRTimeUsedUp
 )
 
 // FromBytes makes an Input of bytes in memory with the default limits.

@@ -27,9 +27,9 @@ func deniedCalls() []uint32 {
 // dropSystemCalls makes the denied calls fail with EPERM in every thread of
 // this process, for good. One that is to become another program keeps execve.
 func dropSystemCalls(keepExec bool) error {
-	arch := auditArch()
-	if arch == 0 {
-		return fmt.Errorf("no filter for %s", runtime.GOARCH)
+	arch := uint32(unix.AUDIT_ARCH_X86_64)
+	if runtime.GOARCH == "arm64" {
+		arch = unix.AUDIT_ARCH_AARCH64
 	}
 	denied := slices.DeleteFunc(deniedCalls(), func(call uint32) bool { return keepExec && call == unix.SYS_EXECVE })
 	prog := filterProgram(arch, denied)
@@ -49,18 +49,6 @@ func dropSystemCalls(keepExec bool) error {
 		return fmt.Errorf("seccomp: thread %d could not be synchronised", tid)
 	}
 	return nil
-}
-
-// auditArch is the kernel's name of the architecture, 0 when there is no
-// filter for it.
-func auditArch() uint32 {
-	switch runtime.GOARCH {
-	case "amd64":
-		return unix.AUDIT_ARCH_X86_64
-	case "arm64":
-		return unix.AUDIT_ARCH_AARCH64
-	}
-	return 0
 }
 
 // filterProgram is the BPF program: calls of another architecture's table and

@@ -79,9 +79,6 @@ func (t *Tokenizer) insert(text string, id int32) {
 	t.terminal[node] = id
 }
 
-// Size returns the number of pieces; every id is in [0, Size).
-func (t *Tokenizer) Size() int { return len(t.pieces) }
-
 // Encode returns the ids of text, none for an empty text. Time and memory are
 // linear in the length of text.
 func (t *Tokenizer) Encode(text string) []int {

@@ -80,7 +80,7 @@ func FuzzEncode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		ids := tokenizer.Encode(text)
 		for i, id := range ids {
-			if id < 0 || id >= tokenizer.Size() {
+			if id < 0 || id >= len(tokenizer.pieces) {
 				t.Fatalf("id %d out of range", id)
 			}
 			if i > 0 && id == UnknownID && ids[i-1] == UnknownID {

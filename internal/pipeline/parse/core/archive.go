@@ -16,10 +16,9 @@ type Archive struct {
 	Job    *Job
 	byName map[string]*zip.File
 	folded map[string]*zip.File // by name in lower case
-	files  []*zip.File
-	Main   string            // the main part of an Office Open XML file
-	types  map[string]string // its media types, by "/part" and ".extension"
-	total  int64             // bytes unpacked so far, over all entries
+	Main   string               // the main part of an Office Open XML file
+	types  map[string]string    // its media types, by "/part" and ".extension"
+	total  int64                // bytes unpacked so far, over all entries
 }
 
 // DetectArchive opens the zip file and tells which format it is.
@@ -31,7 +30,7 @@ func (j *Job) DetectArchive() (Kind, error) {
 	if len(zr.File) > j.Limits.ArchiveEntries {
 		return KindUnknown, Failf(ReasonArchiveTooLarge, "the archive has %d entries; the limit is %d; split it into smaller archives, or extract it and add the folder", len(zr.File), j.Limits.ArchiveEntries)
 	}
-	a := &Archive{Job: j, byName: make(map[string]*zip.File, len(zr.File)), folded: map[string]*zip.File{}, files: zr.File}
+	a := &Archive{Job: j, byName: make(map[string]*zip.File, len(zr.File)), folded: map[string]*zip.File{}}
 	for _, f := range zr.File {
 		if f.Flags&1 != 0 {
 			return KindUnknown, Failf(ReasonEncrypted, "the archive is password-protected; extract it and add its files")
