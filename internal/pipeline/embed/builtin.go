@@ -30,8 +30,6 @@ type Input struct {
 
 // engine is a model that runs in this process.
 type engine interface {
-	id() string
-	reads(in Input) bool
 	// passages sets vectors[i] to the window vectors of texts[i], skipping empty texts. After an
 	// error, vectors is undefined.
 	passages(ctx context.Context, texts []string, vectors [][][]float32) error
@@ -39,22 +37,30 @@ type engine interface {
 }
 
 // Builtin is the in-process embedder. It loads its model lazily, starts no goroutines and needs no Close.
-type Builtin struct{ engine engine }
+type Builtin struct {
+	id       string
+	supports func(Input) bool
+	engine   engine
+}
 
 // NewBuiltin returns the embedder with [BuiltinModel]. parallel bounds how many forward
 // passes of passages, and as many of queries, run at a time; below 1 it is the number of
 // processors the program may use.
-func NewBuiltin(parallel int) *Builtin { return &Builtin{newMultilingual(parallel)} }
+func NewBuiltin(parallel int) *Builtin {
+	return &Builtin{BuiltinModel, multilingualSupports, newMultilingual(parallel)}
+}
 
 // NewLegacy returns the embedder with the legacy model, for knowledge bases that were made
 // with it.
-func NewLegacy(parallel int) *Builtin { return &Builtin{newEnglish(parallel)} }
+func NewLegacy(parallel int) *Builtin {
+	return &Builtin{LegacyModel, englishSupports, newEnglish(parallel)}
+}
 
 // Model returns the stable id of the model.
-func (b *Builtin) Model() string { return b.engine.id() }
+func (b *Builtin) Model() string { return b.id }
 
 // Supports reports whether the model reads the input's language. Other inputs are embedded as n-grams.
-func (b *Builtin) Supports(in Input) bool { return b.engine.reads(in) }
+func (b *Builtin) Supports(in Input) bool { return b.supports(in) }
 
 // Passages embeds each passage in one space: the model's if it supports the language, otherwise
 // the n-gram space. It checks ctx between batches.
@@ -67,7 +73,7 @@ func (b *Builtin) Passages(ctx context.Context, in []Input) ([]pipeline.Embeddin
 		}
 		switch {
 		case isBlank(input.Text):
-		case b.engine.reads(input):
+		case b.supports(input):
 			texts[i] = input.Text
 		default:
 			out[i].Space, vectors[i] = pipeline.SpaceNGrams, ngramWindows(input.Text)
@@ -92,7 +98,7 @@ func (b *Builtin) Query(ctx context.Context, in Input) ([]pipeline.QueryVector, 
 		return nil, err
 	}
 	var out []pipeline.QueryVector
-	if b.engine.reads(in) {
+	if b.supports(in) {
 		vector, err := b.engine.query(ctx, in.Text)
 		if err != nil {
 			return nil, err

@@ -8,13 +8,9 @@ import (
 // NewStub returns a cheap stand-in for [NewBuiltin], for tests that are not about relevance. It
 // has the same id, dimensions and vector spaces, but hashes n-grams instead of running the
 // model: texts are similar when they share words.
-func NewStub() *Builtin { return &Builtin{stub{}} }
+func NewStub() *Builtin { return &Builtin{BuiltinModel, multilingualSupports, stub{}} }
 
 type stub struct{}
-
-func (stub) id() string { return BuiltinModel }
-
-func (stub) reads(in Input) bool { return multilingualSupports(in) }
 
 func (stub) passages(_ context.Context, texts []string, vectors [][][]float32) error {
 	for i, text := range texts {
