@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,7 +130,7 @@ func (t *table) findHeader() {
 
 func (t *table) addColumn(name string) {
 	for name == "" || slices.Contains(t.file.columns, name) {
-		name = fmt.Sprintf("%s_%d", core.OrDefault(name, "column"), len(t.file.columns)+1)
+		name = fmt.Sprintf("%s_%d", cmp.Or(name, "column"), len(t.file.columns)+1)
 	}
 	t.file.columns = append(t.file.columns, name)
 }

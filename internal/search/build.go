@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -154,11 +155,7 @@ func (b *builder) addDoc(d *SegmentDoc) error {
 // addChunk counts the words of a chunk, of its headings and of the document's title. Headings and
 // title give context that the chunk does not repeat. They do not count towards the chunk's length.
 func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
-	language := c.Language
-	if language == "" {
-		language = d.Language
-	}
-	b.setLanguage(language)
+	b.setLanguage(cmp.Or(c.Language, d.Language))
 	b.length = 0
 	text := norm.NFC.String(c.Text)
 	b.table.begin(c, text)

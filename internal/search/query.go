@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -81,18 +82,10 @@ type Query struct {
 
 // complete checks q and fills the defaults; errors wrap [ErrInvalidQuery].
 func (q Query) complete() (Query, error) {
-	if q.Mode == 0 {
-		q.Mode = ModeHybrid
-	}
-	if q.Fusion == 0 {
-		q.Fusion = FusionConvex
-	}
-	if q.TopN == 0 {
-		q.TopN = DefaultTopN
-	}
-	if q.Candidates == 0 {
-		q.Candidates = DefaultCandidates
-	}
+	q.Mode = cmp.Or(q.Mode, ModeHybrid)
+	q.Fusion = cmp.Or(q.Fusion, FusionConvex)
+	q.TopN = cmp.Or(q.TopN, DefaultTopN)
+	q.Candidates = cmp.Or(q.Candidates, DefaultCandidates)
 	q.Candidates = max(q.Candidates, q.TopN)
 	w := DefaultKeywordWeight
 	if q.KeywordWeight != nil {

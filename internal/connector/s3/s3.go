@@ -3,6 +3,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -140,10 +141,7 @@ func (s *source) item(o s3.Object) (connector.Item, bool) {
 		return connector.Item{}, false
 	}
 	item := connector.Item{ID: filepaths.ID(o.Key), Path: filepaths.Display(strings.TrimLeft(name, "/")), Ref: o.Key, Size: o.Size,
-		Fingerprint: strings.Trim(o.ETag, `"`), Modified: o.Modified()}
-	if item.Fingerprint == "" {
-		item.Fingerprint = o.LastModified
-	}
+		Fingerprint: cmp.Or(strings.Trim(o.ETag, `"`), o.LastModified), Modified: o.Modified()}
 	if s.link != "" {
 		item.Link = s.link + filepaths.Escape(name)
 	}

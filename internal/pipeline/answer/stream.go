@@ -3,6 +3,7 @@ package answer
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -116,9 +117,7 @@ func (s *stream) whole(body io.Reader) error {
 	if err := s.event(data); err != nil {
 		return err
 	}
-	if s.finish == "" {
-		s.finish = "stop"
-	}
+	s.finish = cmp.Or(s.finish, "stop")
 	return nil
 }
 
@@ -134,9 +133,7 @@ func (s *stream) events(body io.Reader) error {
 			continue
 		}
 		if string(data) == "[DONE]" {
-			if s.finish == "" {
-				s.finish = "stop"
-			}
+			s.finish = cmp.Or(s.finish, "stop")
 			return nil
 		}
 		if err := s.event(data); err != nil {

@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -52,15 +53,9 @@ func DefaultOptions() Options {
 
 // withDefaults fills the sizes left at zero.
 func (o Options) withDefaults() Options {
-	if o.TargetWords == 0 {
-		o.TargetWords = DefaultTargetWords
-	}
-	if o.MaxWords == 0 {
-		o.MaxWords = max(DefaultMaxWords, o.TargetWords+o.TargetWords/4)
-	}
-	if o.MaxBlockWords == 0 {
-		o.MaxBlockWords = max(DefaultMaxBlockWords, o.MaxWords)
-	}
+	o.TargetWords = cmp.Or(o.TargetWords, DefaultTargetWords)
+	o.MaxWords = cmp.Or(o.MaxWords, max(DefaultMaxWords, o.TargetWords+o.TargetWords/4))
+	o.MaxBlockWords = cmp.Or(o.MaxBlockWords, max(DefaultMaxBlockWords, o.MaxWords))
 	return o
 }
 

@@ -81,12 +81,8 @@ func (c RemoteConfig) complete() (RemoteConfig, string, error) {
 	if base.RawQuery != "" && c.Service != Azure {
 		return c, "", errors.New("the URL must not have query parameters")
 	}
-	if c.Batch == 0 {
-		c.Batch = defaultBatch
-	}
-	if c.Timeout == 0 {
-		c.Timeout = DefaultTimeout
-	}
+	c.Batch = cmp.Or(c.Batch, defaultBatch)
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	switch {
 	case c.Model == "":
 		return c, "", errors.New("model is required")

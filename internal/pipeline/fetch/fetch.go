@@ -17,6 +17,7 @@ package fetch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -89,18 +90,10 @@ func New(c Config) *Fetcher {
 	if len(c.Ports) == 0 {
 		c.Ports = []uint16{80, 443, 8080, 8443}
 	}
-	if c.MaxBytes <= 0 {
-		c.MaxBytes = 64 << 20
-	}
-	if c.Timeout <= 0 {
-		c.Timeout = time.Minute
-	}
-	if c.HeaderTimeout <= 0 {
-		c.HeaderTimeout = 15 * time.Second
-	}
-	if c.UserAgent == "" {
-		c.UserAgent = "granary-fetch/1"
-	}
+	c.MaxBytes = cmp.Or(max(c.MaxBytes, 0), 64<<20)
+	c.Timeout = cmp.Or(max(c.Timeout, 0), time.Minute)
+	c.HeaderTimeout = cmp.Or(max(c.HeaderTimeout, 0), 15*time.Second)
+	c.UserAgent = cmp.Or(c.UserAgent, "granary-fetch/1")
 	if c.Lookup == nil {
 		c.Lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)

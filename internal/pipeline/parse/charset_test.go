@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -131,7 +132,7 @@ func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T)
 		"about mistakes": {[]byte("Müller becomes MÃ¼ller."), "", "", ""},
 	} {
 		d := core.DecodeText(c.raw, c.declared)
-		if got := strings.Join(d.Warnings, "; "); d.Text != core.FirstOf(c.want, string(c.raw)) || !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
+		if got := strings.Join(d.Warnings, "; "); d.Text != cmp.Or(c.want, string(c.raw)) || !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
 			t.Errorf("%s: %q, %q", name, d.Text, got)
 		}
 	}

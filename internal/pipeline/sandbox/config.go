@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"runtime"
@@ -61,27 +62,13 @@ func (c Config) withDefaults() (Config, error) {
 		}
 		c.Command = []string{exe, "parse-worker"}
 	}
-	if c.Size <= 0 {
-		c.Size = DefaultSize()
-	}
-	if c.MemoryBytes <= 0 {
-		c.MemoryBytes = DefaultMemory
-	}
-	if c.CPUTime <= 0 {
-		c.CPUTime = time.Minute
-	}
-	if c.WallTime <= 0 {
-		c.WallTime = 2 * time.Minute
-	}
-	if c.OCRTime <= 0 {
-		c.OCRTime = DefaultOCRTime
-	}
-	if c.MaxJobs <= 0 {
-		c.MaxJobs = 200
-	}
-	if c.IdleTime <= 0 {
-		c.IdleTime = time.Minute
-	}
+	c.Size = cmp.Or(max(c.Size, 0), DefaultSize())
+	c.MemoryBytes = cmp.Or(max(c.MemoryBytes, 0), DefaultMemory)
+	c.CPUTime = cmp.Or(max(c.CPUTime, 0), time.Minute)
+	c.WallTime = cmp.Or(max(c.WallTime, 0), 2*time.Minute)
+	c.OCRTime = cmp.Or(max(c.OCRTime, 0), DefaultOCRTime)
+	c.MaxJobs = cmp.Or(max(c.MaxJobs, 0), 200)
+	c.IdleTime = cmp.Or(max(c.IdleTime, 0), time.Minute)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

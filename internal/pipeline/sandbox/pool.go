@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -309,17 +310,13 @@ func (p *Pool) replace(old *process) {
 // reap ends a worker that is still idle.
 func (p *Pool) reap(w *process) {
 	p.mu.Lock()
-	found := false
-	for i, x := range p.idle {
-		if x == w {
-			p.idle = append(p.idle[:i], p.idle[i+1:]...)
-			found = true
-			p.users.Add(1) // Close waits for what is taken out of its hands
-			break
-		}
+	i := slices.Index(p.idle, w)
+	if i >= 0 {
+		p.idle = slices.Delete(p.idle, i, i+1)
+		p.users.Add(1) // Close waits for what is taken out of its hands
 	}
 	p.mu.Unlock()
-	if found {
+	if i >= 0 {
 		w.stop(p.cfg)
 		p.users.Done()
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -123,12 +124,8 @@ func (p *process) stop(c Config) (starved bool) {
 // saysStarved tells the last words of a process that the kernel refused memory:
 // those of the Go runtime for its heap, and for the stack of a new thread.
 func saysStarved(stderr string) bool {
-	for _, sign := range []string{"out of memory", "cannot allocate memory", "pthread_create failed", "failed to create new OS thread"} {
-		if strings.Contains(stderr, sign) {
-			return true
-		}
-	}
-	return false
+	signs := []string{"out of memory", "cannot allocate memory", "pthread_create failed", "failed to create new OS thread"}
+	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(stderr, sign) })
 }
 
 // do runs one job on the process; asked answers its questions.

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"net/url"
 	"path"
 	"regexp"
@@ -50,9 +51,7 @@ func canonicalURL(raw string) *url.URL {
 		return nil
 	}
 	u.Fragment, u.RawFragment, u.Host = "", "", strings.ToLower(u.Host)
-	if u.Path == "" {
-		u.Path = "/"
-	}
+	u.Path = cmp.Or(u.Path, "/")
 	return u
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/net/html/charset"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/fetch"
@@ -164,23 +164,11 @@ type entry struct {
 	LastMod string `xml:"lastmod"`
 }
 
-// newDecoder returns an XML decoder that supports the character sets of the web.
-func newDecoder(r io.Reader) *xml.Decoder {
-	d := xml.NewDecoder(r)
-	d.CharsetReader = func(label string, in io.Reader) (io.Reader, error) {
-		e, err := htmlindex.Get(label)
-		if err != nil {
-			return nil, err
-		}
-		return e.NewDecoder().Reader(in), nil
-	}
-	return d
-}
-
 // parseXML reads a sitemap, a sitemap index or a feed.
 func parseXML(r io.Reader, l *Listing, inner *[]string) error {
 	pace := &boundedReader{r: r, until: maxEntry}
-	d := newDecoder(pace)
+	d := xml.NewDecoder(pace)
+	d.CharsetReader = charset.NewReaderLabel
 	root, entries, invalid := "", 0, 0
 	for {
 		pace.until = d.InputOffset() + maxEntry

@@ -2,6 +2,7 @@
 package attention
 
 import (
+	"cmp"
 	"math"
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
@@ -44,9 +45,7 @@ func NewSpace(tokens, depth int) Space {
 // of those extra rows are discarded.
 func (s *Space) Attend(kernel gemm.Kernel, qkv, attended []float32, shape Shape) {
 	stride, depth := 3*shape.Width, shape.Width/shape.Heads
-	if shape.Window == 0 {
-		shape.Window = shape.Tokens
-	}
+	shape.Window = cmp.Or(shape.Window, shape.Tokens)
 	for head := range shape.Heads {
 		q := qkv[head*depth:]
 		kernel.PackTransposed(s.keys, q[shape.Width:], shape.Tokens, depth, stride)

@@ -3,6 +3,7 @@ package uselite
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -151,8 +152,6 @@ func (t *Tokenizer) backtrack(ids []int32) []int {
 		wasUnknown = id == UnknownID
 		at -= t.lengths[id]
 	}
-	for i, j := 0, len(out)-1; i < j; i, j = i+1, j-1 {
-		out[i], out[j] = out[j], out[i]
-	}
+	slices.Reverse(out)
 	return out
 }

@@ -71,10 +71,6 @@ func (a *Archive) Open(name string) (io.ReadCloser, error) {
 	if f == nil {
 		return nil, Failf(ReasonMalformed, "the archive is missing %s", path.Base(name))
 	}
-	return a.openFile(f)
-}
-
-func (a *Archive) openFile(f *zip.File) (io.ReadCloser, error) {
 	rc, err := f.Open()
 	if err != nil {
 		return nil, Fail(ReasonMalformed, "the archive is damaged", err)

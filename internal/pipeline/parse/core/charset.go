@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -167,7 +168,7 @@ func charsetAlias(label string) string {
 	case dosCharset("ibm"+label) != nil, label == "866":
 		return "ibm" + label
 	}
-	return FirstOf(map[string]string{
+	return cmp.Or(map[string]string{
 		"932": "shift_jis", "shiftjis": "shift_jis", "936": "gbk", "euccn": "gbk", "949": "euc-kr", "uhc": "euc-kr", "euckr": "euc-kr",
 		"950": "big5", "eucjp": "euc-jp", "iso2022jp": "iso-2022-jp", "koi8r": "koi8-r", "koi8u": "koi8-u", "tis620": "windows-874",
 		"macroman": "macintosh", "maccyrillic": "x-mac-cyrillic", "latin9": "iso-8859-15", "65001": CharsetUTF8, "utf8sig": CharsetUTF8,
@@ -249,16 +250,13 @@ func WideCharset(raw []byte) string {
 }
 
 func trimBOM(raw []byte, charset string) []byte {
-	for _, bom := range map[string][]string{
-		CharsetUTF8: {"\xEF\xBB\xBF"},
-		"utf-16le":  {"\xFF\xFE"},
-		"utf-16be":  {"\xFE\xFF"},
-		"utf-32le":  {"\xFF\xFE\x00\x00"},
-		"utf-32be":  {"\x00\x00\xFE\xFF"},
-	}[charset] {
-		raw = bytes.TrimPrefix(raw, []byte(bom))
-	}
-	return raw
+	return bytes.TrimPrefix(raw, []byte(map[string]string{
+		CharsetUTF8: "\xEF\xBB\xBF",
+		"utf-16le":  "\xFF\xFE",
+		"utf-16be":  "\xFE\xFF",
+		"utf-32le":  "\xFF\xFE\x00\x00",
+		"utf-32be":  "\x00\x00\xFE\xFF",
+	}[charset]))
 }
 
 // mostlyUTF8 tells damaged UTF-8: at least four good multi-byte characters for

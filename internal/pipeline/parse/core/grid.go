@@ -105,15 +105,7 @@ func columnsOfCell(row []string, i int) int {
 func HasText(cell string) bool { return strings.TrimSpace(cell) != "" }
 
 // Filled counts the cells with text.
-func Filled(row []string) int {
-	n := 0
-	for _, cell := range row {
-		if HasText(cell) {
-			n++
-		}
-	}
-	return n
-}
+func Filled(row []string) int { return countOf(row, HasText) }
 
 // firstFilled is the first column with text, 0 if there is none.
 func firstFilled(row []string) int { return max(slices.IndexFunc(row, HasText), 0) }

@@ -1,5 +1,7 @@
 package core
 
+import "cmp"
+
 // Limits bound one parse. They are sizes that ordinary documents stay far
 // below, chosen so that a parse at every limit fits a worker of 512 MiB.
 type Limits struct {
@@ -35,29 +37,20 @@ func DefaultLimits() Limits {
 	}
 }
 
-// OrDefault replaces a zero value.
-func OrDefault[T comparable](v, d T) T {
-	var zero T
-	if v == zero {
-		return d
-	}
-	return v
-}
-
 // OrDefaults replaces the zero fields by those of [DefaultLimits].
 func (l Limits) OrDefaults() Limits {
 	d := DefaultLimits()
 	return Limits{
-		SourceBytes:       OrDefault(l.SourceBytes, d.SourceBytes),
-		WholeBytes:        OrDefault(l.WholeBytes, d.WholeBytes),
-		TextBytes:         OrDefault(l.TextBytes, d.TextBytes),
-		Blocks:            OrDefault(l.Blocks, d.Blocks),
-		Depth:             OrDefault(l.Depth, d.Depth),
-		Pages:             OrDefault(l.Pages, d.Pages),
-		ArchiveEntries:    OrDefault(l.ArchiveEntries, d.ArchiveEntries),
-		ArchiveEntryBytes: OrDefault(l.ArchiveEntryBytes, d.ArchiveEntryBytes),
-		ArchiveTotalBytes: OrDefault(l.ArchiveTotalBytes, d.ArchiveTotalBytes),
-		ArchiveRatio:      OrDefault(l.ArchiveRatio, d.ArchiveRatio),
-		PDFMemoryPages:    OrDefault(l.PDFMemoryPages, d.PDFMemoryPages),
+		SourceBytes:       cmp.Or(l.SourceBytes, d.SourceBytes),
+		WholeBytes:        cmp.Or(l.WholeBytes, d.WholeBytes),
+		TextBytes:         cmp.Or(l.TextBytes, d.TextBytes),
+		Blocks:            cmp.Or(l.Blocks, d.Blocks),
+		Depth:             cmp.Or(l.Depth, d.Depth),
+		Pages:             cmp.Or(l.Pages, d.Pages),
+		ArchiveEntries:    cmp.Or(l.ArchiveEntries, d.ArchiveEntries),
+		ArchiveEntryBytes: cmp.Or(l.ArchiveEntryBytes, d.ArchiveEntryBytes),
+		ArchiveTotalBytes: cmp.Or(l.ArchiveTotalBytes, d.ArchiveTotalBytes),
+		ArchiveRatio:      cmp.Or(l.ArchiveRatio, d.ArchiveRatio),
+		PDFMemoryPages:    cmp.Or(l.PDFMemoryPages, d.PDFMemoryPages),
 	}
 }

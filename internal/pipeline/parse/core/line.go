@@ -3,6 +3,7 @@ package core
 import (
 	"regexp"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -67,7 +68,7 @@ func (l *Line) separator(run string, style RunStyle) string {
 	switch {
 	case style.Struck != l.last.Struck:
 		last, _ := utf8.DecodeLastRuneInString(before)
-		if next, _ := utf8.DecodeRuneInString(run); IsSpace(last) || strings.ContainsRune(".,;:!?)]”’", next) || strings.ContainsRune("([“‘", last) {
+		if next, _ := utf8.DecodeRuneInString(run); unicode.IsSpace(last) || strings.ContainsRune(".,;:!?)]”’", next) || strings.ContainsRune("([“‘", last) {
 			return ""
 		}
 		return " "

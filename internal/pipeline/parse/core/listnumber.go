@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -121,7 +122,7 @@ func ListLevelIndex(value string) int { return min(max(XMLInt(value, 0), 0), Lis
 // ListFormatOf names a format that a file gives by its first numbers, as in "α, β, γ, ...".
 func ListFormatOf(sample string) string {
 	first, _, _ := strings.Cut(sample, ",")
-	return FirstOf(map[string]string{
+	return cmp.Or(map[string]string{
 		"a": "lowerLetter", "A": "upperLetter", "i": "lowerRoman", "I": "upperRoman", "01": "decimalZero", "1st": "ordinal",
 		"а": "russianLower", "А": "russianUpper", "一": "chineseCounting", "甲": "ideographTraditional", "가": "ganada",
 		"α": "lowerGreek", "Α": "upperGreek",

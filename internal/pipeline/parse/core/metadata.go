@@ -19,13 +19,3 @@ func SetMeta(meta map[string]string, key, value string) {
 	}
 	meta[key] = value
 }
-
-// FirstOf is the first string that is not empty.
-func FirstOf(values ...string) string {
-	for _, v := range values {
-		if v != "" {
-			return v
-		}
-	}
-	return ""
-}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -105,11 +106,11 @@ func (a *Archive) ContentType(part string) (string, error) {
 			return "", err
 		}
 		for _, n := range root.Children() {
-			a.types[strings.ToLower(FirstOf(n.Attribute("PartName"), "."+n.Attribute("Extension")))] = n.Attribute("ContentType")
+			a.types[strings.ToLower(cmp.Or(n.Attribute("PartName"), "."+n.Attribute("Extension")))] = n.Attribute("ContentType")
 		}
 	}
 	part = strings.ToLower(part)
-	return FirstOf(a.types["/"+part], a.types[path.Ext(part)]), nil
+	return cmp.Or(a.types["/"+part], a.types[path.Ext(part)]), nil
 }
 
 // Relation is one line of an OPC relations part.
@@ -117,7 +118,7 @@ type Relation struct{ kind, Target string }
 
 // Relations reads the relations of a part, by id. A part without any has none.
 func (a *Archive) Relations(part string) (map[string]Relation, error) {
-	dir, file := splitPart(part)
+	dir, file := path.Split(part)
 	name := dir + "_rels/" + file + ".rels"
 	rels := map[string]Relation{}
 	if !a.Has(name) {
@@ -130,15 +131,6 @@ func (a *Archive) Relations(part string) (map[string]Relation, error) {
 		return nil
 	})
 	return rels, err
-}
-
-func splitPart(part string) (dir, file string) {
-	for i := len(part) - 1; i >= 0; i-- {
-		if part[i] == '/' {
-			return part[:i+1], part[i+1:]
-		}
-	}
-	return "", part
 }
 
 // Properties reads what an office file says of itself.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -28,12 +27,8 @@ func LooksLikeHTML(text string) bool {
 		}
 		text = strings.TrimLeft(rest, " \t\r\n\f")
 	}
-	for _, sign := range []string{"<!doctype html", "<html", "<head>", "<body"} {
-		if strings.HasPrefix(text, sign) {
-			return true
-		}
-	}
-	return false
+	signs := []string{"<!doctype html", "<html", "<head>", "<body"}
+	return slices.ContainsFunc(signs, func(sign string) bool { return strings.HasPrefix(text, sign) })
 }
 
 // IsBinary tells whether head is none of the encodings of text: it is not
@@ -55,9 +50,6 @@ func IsBinary(head []byte) bool {
 	}
 	return control > stray && control*100 > len(head)
 }
-
-// IsSpace reports whether r is Unicode white space.
-func IsSpace(r rune) bool { return unicode.IsSpace(r) }
 
 // IsSpaceByte reports whether c is ASCII white space.
 func IsSpaceByte(c byte) bool { return c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == ' ' }

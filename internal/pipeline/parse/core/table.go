@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -351,7 +352,7 @@ func (b *Builder) TableOf(t *TableText) error {
 // headedTable adds the first table with the lines that its chunks repeat, and any others as another block.
 func (b *Builder) headedTable(t *TableText) error {
 	n, text := len(b.Blocks), t.String()
-	end := OrDefault(t.second, len(text))
+	end := cmp.Or(t.second, len(text))
 	if err := b.Add(pipeline.BlockTable, 0, text[:end]); err != nil || len(b.Blocks) == n {
 		return err
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -21,7 +22,7 @@ func (j *Job) WalkXMLText(text string) (*XMLWalk, error) {
 	}
 	entities := map[string]string{}
 	for _, m := range regexp.MustCompile(`<!ENTITY\s+([^\s%]+)\s+(?:"([^"]*)"|'([^']*)'|SYSTEM|PUBLIC)`).FindAllStringSubmatch(head, -1) {
-		entities[m[1]] = FirstOf(xmlEntityText(m[2]+m[3]), "&"+m[1]+";")
+		entities[m[1]] = cmp.Or(xmlEntityText(m[2]+m[3]), "&"+m[1]+";")
 	}
 	size := 0
 	for piece := range strings.SplitSeq(text, "&") {
@@ -31,7 +32,7 @@ func (j *Job) WalkXMLText(text string) (*XMLWalk, error) {
 		}
 	}
 	for name, value := range xml.HTMLEntity {
-		entities[name] = FirstOf(entities[name], value)
+		entities[name] = cmp.Or(entities[name], value)
 	}
 	w.Dec.Entity = entities
 	return w, nil

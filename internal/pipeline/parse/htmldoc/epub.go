@@ -1,6 +1,7 @@
 package htmldoc
 
 import (
+	"cmp"
 	"encoding/xml"
 	"maps"
 	"net/url"
@@ -41,7 +42,7 @@ func ParseEPUB(j *core.Job) (*pipeline.Parsed, error) {
 	out := b.Done(core.TypeEPUB)
 	out.Metadata = book.meta
 	out.Title = book.meta["title"]
-	out.Language = core.FirstOf(core.LanguageTag(book.meta["language"]), out.Language)
+	out.Language = cmp.Or(core.LanguageTag(book.meta["language"]), out.Language)
 	slices.Sort(warnings)
 	out.Warnings = slices.Compact(warnings)
 	return out, nil
@@ -56,7 +57,7 @@ func chapter(j *core.Job, b *core.Builder, part string, styles classStyles) (war
 	if err != nil {
 		return nil, err
 	}
-	t := core.DecodeText(raw, core.FirstOf(j.DeclaredCharset(core.KindXML, raw), j.DeclaredCharset(core.KindHTML, raw)))
+	t := core.DecodeText(raw, cmp.Or(j.DeclaredCharset(core.KindXML, raw), j.DeclaredCharset(core.KindHTML, raw)))
 	_, err = styledPage(b, t.Text, selection{}, styles)
 	return t.Warnings, err
 }

@@ -1,6 +1,7 @@
 package htmldoc
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -159,8 +160,8 @@ type Head struct {
 // Describe copies what the head says of a page into the result.
 func (h Head) Describe(out *pipeline.Parsed) {
 	out.Metadata = h.meta
-	out.Title = core.FirstOf(h.title, h.meta["title"])
-	out.Language = core.FirstOf(core.LanguageTag(h.lang), out.Language)
+	out.Title = cmp.Or(h.title, h.meta["title"])
+	out.Language = cmp.Or(core.LanguageTag(h.lang), out.Language)
 }
 
 // readHead reads <title>, <meta> and the language of the page.
@@ -172,13 +173,13 @@ func readHead(doc *html.Node) Head {
 		}
 		switch n.DataAtom {
 		case atom.Html:
-			h.lang = core.FirstOf(attribute(n, "lang"), attribute(n, "xml:lang"))
+			h.lang = cmp.Or(attribute(n, "lang"), attribute(n, "xml:lang"))
 		case atom.Title:
 			if h.title == "" && n.Namespace == "" && n.FirstChild != nil {
 				h.title = core.Collapse(core.StripControl(n.FirstChild.Data))
 			}
 		case atom.Meta:
-			name := strings.ToLower(core.FirstOf(attribute(n, "name"), attribute(n, "property")))
+			name := strings.ToLower(cmp.Or(attribute(n, "name"), attribute(n, "property")))
 			if key := metaKey(name); key != "" {
 				core.SetMeta(h.meta, key, attribute(n, "content"))
 			}

@@ -1,6 +1,7 @@
 package htmldoc
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -69,7 +70,7 @@ func declaredStyle(css string) core.RunStyle {
 	return core.RunStyle{
 		Raised:  shift == "super" || shifted && strings.HasPrefix(declared(css, "top"), "-"),
 		Lowered: shift == "sub",
-		Struck:  strings.Contains(core.FirstOf(declared(css, "text-decoration"), declared(css, "text-decoration-line")), "line-through"),
+		Struck:  strings.Contains(cmp.Or(declared(css, "text-decoration"), declared(css, "text-decoration-line")), "line-through"),
 	}
 }
 

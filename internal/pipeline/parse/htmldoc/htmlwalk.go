@@ -1,6 +1,7 @@
 package htmldoc
 
 import (
+	"slices"
 	"strings"
 
 	"golang.org/x/net/html"
@@ -309,12 +310,8 @@ func isFoldedAway(n *html.Node) bool {
 		return true
 	}
 	class := strings.ToLower(attribute(n, "class"))
-	for _, sign := range []string{"accordion", "collaps", "tab-pane", "tab-content", "tabcontent", "answer", "expand", "spoiler"} {
-		if strings.Contains(class, sign) {
-			return true
-		}
-	}
-	return false
+	signs := []string{"accordion", "collaps", "tab-pane", "tab-content", "tabcontent", "answer", "expand", "spoiler"}
+	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(class, sign) })
 }
 
 // IsBlockElement reports whether an element begins a new line.

@@ -1,6 +1,7 @@
 package htmldoc
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"strings"
@@ -24,7 +25,7 @@ func cellText(cell *html.Node) (text string, isIcon bool) {
 	case len(text) <= maxIconLabel && hasLigatureIcon(cell):
 		meaning = meaningOfName(text)
 	}
-	return core.FirstOf(meaning, text), meaning != ""
+	return cmp.Or(meaning, text), meaning != ""
 }
 
 // hasLigatureIcon reports whether a cell's only text is a name that a font draws as an icon.
@@ -44,20 +45,20 @@ func iconMeaning(cell *html.Node) string {
 		if n.Type != html.ElementNode || !isShownIcon(n, cell) {
 			continue
 		}
-		label := core.FirstOf(attribute(n, "aria-label"), attribute(n, "alt"), attribute(n, "title"))
+		label := cmp.Or(attribute(n, "aria-label"), attribute(n, "alt"), attribute(n, "title"))
 		if n.DataAtom == atom.Title {
 			label = firstText(n)
 		}
 		if label = core.Collapse(label); label != "" && len(label) <= maxIconLabel {
-			return core.FirstOf(meaningOfLabel(label), label)
+			return cmp.Or(meaningOfLabel(label), label)
 		}
-		file := path.Base(core.FirstOf(attribute(n, "src"), attribute(n, "href")))
+		file := path.Base(cmp.Or(attribute(n, "src"), attribute(n, "href")))
 		if len(file) > maxIconLabel || n.DataAtom == atom.A || strings.HasPrefix(attribute(n, "src"), "data:") {
 			file = ""
 		}
-		guess = core.FirstOf(guess, meaningOfName(attribute(n, "class")+" "+attribute(n, "data-icon")+" "+file))
+		guess = cmp.Or(guess, meaningOfName(attribute(n, "class")+" "+attribute(n, "data-icon")+" "+file))
 	}
-	return core.FirstOf(guess, core.Collapse(attribute(cell, "aria-label")))
+	return cmp.Or(guess, core.Collapse(attribute(cell, "aria-label")))
 }
 
 // isShownIcon is false for hidden elements and for controls, whose labels name actions.
@@ -89,7 +90,7 @@ func meaningOfName(names string) (meaning string) {
 	for word := range strings.FieldsFuncSeq(strings.ToLower(names), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
 		switch word {
 		case "check", "checkmark", "tick", "yes", "done", "ok":
-			meaning = core.FirstOf(meaning, "Yes")
+			meaning = cmp.Or(meaning, "Yes")
 		case "cross", "xmark", "times", "close", "cancel":
 			meaning = "No"
 		case "off", "disabled", "inactive", "muted", "blank", "not": // a grayed check mark may mean either

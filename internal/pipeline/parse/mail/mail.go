@@ -2,6 +2,7 @@ package mail
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -137,7 +138,7 @@ func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 func (w *mailWriter) write(head mailHead, c mailContent) error {
 	subject := head.subject
 	if len(w.b.Blocks) > 0 {
-		subject = core.FirstOf(subject, "(no subject)") // or it would stand in the section of the mail before it
+		subject = cmp.Or(subject, "(no subject)") // or it would stand in the section of the mail before it
 	}
 	if err := w.b.Heading(1, subject); err != nil {
 		return err
@@ -168,7 +169,7 @@ func (w *mailWriter) attach(f mailFile) error {
 	name := mailFileName(f.name)
 	if name == "" {
 		kind, _, _ := strings.Cut(f.mediaType, ";")
-		name = "unnamed " + core.FirstOf(mailFileName(kind), "file")
+		name = "unnamed " + cmp.Or(mailFileName(kind), "file")
 		if kind == core.TypeMail || kind == core.TypeMSG {
 			name = "Attached mail"
 		}

@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"cmp"
 	"strings"
 
 	"golang.org/x/net/html"
@@ -21,7 +22,7 @@ func (w *mailWriter) body(c *mailContent, p mimePart) error {
 	isHTML := p.mediaType == core.TypeHTML || p.mediaType != core.TypePlain && core.LooksLikeHTML(core.FoldHead(data))
 	charset := p.params["charset"]
 	if isHTML && core.CanonicalCharset(charset) == "" {
-		charset = core.FirstOf(htmlCharset(data), charset)
+		charset = cmp.Or(htmlCharset(data), charset)
 	} else if !isHTML {
 		var files []mailFile
 		data, files = cutUUEncoded(data)

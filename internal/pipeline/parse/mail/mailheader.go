@@ -2,6 +2,7 @@ package mail
 
 import (
 	"bytes"
+	"cmp"
 	"net/mail"
 	"slices"
 	"strconv"
@@ -121,7 +122,7 @@ func mimeValue(field string) (value string, params map[string]string) {
 		}
 	}
 	for _, name := range []string{"name", "filename", "boundary", "charset"} {
-		params[name] = core.FirstOf(joinMIMEParam(params, name), params[name])
+		params[name] = cmp.Or(joinMIMEParam(params, name), params[name])
 	}
 	return strings.ToLower(strings.Trim(value, " \t\"'")), params
 }
@@ -281,7 +282,7 @@ type mailHead struct {
 
 func (p mimePart) head(charset string) mailHead {
 	field := func(name string) string { return mailField(p.fields[name], charset) }
-	h := mailHead{subject: field("subject"), from: core.FirstOf(field("from"), field("sender")), to: field("to"), cc: field("cc"), bcc: field("bcc"), date: core.FirstOf(field("date"), field("sent"))}
+	h := mailHead{subject: field("subject"), from: cmp.Or(field("from"), field("sender")), to: field("to"), cc: field("cc"), bcc: field("bcc"), date: cmp.Or(field("date"), field("sent"))}
 	// A zone that is given by name would be read as the machine's own or as UTC.
 	if t, err := mail.ParseDate(h.date); err == nil && hasNumericZone(h.date) {
 		h.sent = t

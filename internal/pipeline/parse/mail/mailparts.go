@@ -2,6 +2,7 @@ package mail
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
@@ -31,7 +32,7 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 		p.mediaType = core.TypeMail
 	}
 	disposition, params := mimeValue(p.fields["content-disposition"])
-	name := mailField(core.FirstOf(params["filename"], p.params["name"]), w.charset)
+	name := mailField(cmp.Or(params["filename"], p.params["name"]), w.charset)
 	switch t := strings.Replace(p.mediaType, "/x-", "/", 1); {
 	case t == "multipart/encrypted":
 		w.warnEncrypted()
@@ -44,7 +45,7 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	case isMailBodyType(t) && name == "" && (disposition != "attachment" || at.depth == 0) || at.depth == 0 && (t == core.TypePlain || t == core.TypeHTML) && disposition != "attachment":
 		return w.body(c, p)
 	case strings.HasPrefix(t, "image/") && (at.resource && disposition != "attachment" || disposition == "inline" && p.fields["content-id"] != ""):
-		c.pictures = append(c.pictures, mailFileName(core.FirstOf(name, strings.Trim(p.fields["content-id"], "<>"), "an unnamed image")))
+		c.pictures = append(c.pictures, mailFileName(cmp.Or(name, strings.Trim(p.fields["content-id"], "<>"), "an unnamed image")))
 	case at.resource && name == "" && (t == "text/css" || strings.HasPrefix(t, "font/")):
 	default:
 		c.files = append(c.files, w.mimeFile(p, name, at))
@@ -67,7 +68,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 	case "message/global", "message/news":
 		f.mediaType = core.TypeMail
 	case "text/calendar":
-		f.name = core.FirstOf(name, "invitation.ics")
+		f.name = cmp.Or(name, "invitation.ics")
 	case "message/external-body", "message/partial":
 		f.load = func() ([]byte, error) {
 			return nil, core.Failf(core.ReasonUnsupported, "it is missing from this email, or incomplete")
@@ -84,7 +85,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 	f.load = func() ([]byte, error) {
 		data, whole := p.content()
 		if !whole || at.open {
-			w.warn("attachment “%s” may be truncated or corrupt", mailFileName(core.FirstOf(name, p.mediaType)))
+			w.warn("attachment “%s” may be truncated or corrupt", mailFileName(cmp.Or(name, p.mediaType)))
 		}
 		return data, nil
 	}

@@ -2,6 +2,7 @@ package mail
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"strconv"
 	"strings"
@@ -147,7 +148,7 @@ func (m *mapiMessage) ownCharset() string {
 	}[page]; ok {
 		page = windows
 	}
-	return core.FirstOf(mapiCharset(page), mapiCharset(codePageOfLocale(m.props.number(mapiLocale))))
+	return cmp.Or(mapiCharset(page), mapiCharset(codePageOfLocale(m.props.number(mapiLocale))))
 }
 
 func codePageOfLocale(locale int) int {
@@ -162,7 +163,7 @@ func codePageOfLocale(locale int) int {
 }
 
 func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed, error) {
-	m.charset = core.FirstOf(m.ownCharset(), m.charset)
+	m.charset = cmp.Or(m.ownCharset(), m.charset)
 	w := newMailWriter(j)
 	var c mailContent
 	source, err := w.mapiBody(&c, m)
@@ -179,7 +180,7 @@ func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed,
 	}
 	head := m.head()
 	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && mediaType == core.TypeMSG &&
-		!utf8.Valid(m.props[mapiSubject].data) && m.charset != core.FirstOf(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), core.CharsetWindows1252) {
+		!utf8.Valid(m.props[mapiSubject].data) && m.charset != cmp.Or(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), core.CharsetWindows1252) {
 		w.warn("the email declares no charset for its subject, which was read as %s", m.decode(m.props[mapiSubject]).Charset)
 	}
 	if err := w.write(head, c); err != nil {
@@ -206,7 +207,7 @@ func (w *mailWriter) mapiBody(c *mailContent, m *mapiMessage) (source []byte, er
 		if v.kind == mapiString || charset == core.CharsetUTF8 && !utf8.Valid(source) {
 			charset = m.charset
 		}
-		err = w.htmlBody(&rich, w.decode(source, core.FirstOf(charset, htmlCharset(source), m.charset)))
+		err = w.htmlBody(&rich, w.decode(source, cmp.Or(charset, htmlCharset(source), m.charset)))
 	case len(m.props[mapiRTF].data) > 0:
 		source, unread = w.rtfBody(&rich, m.props[mapiRTF].data, len(plain.bodies) > 0)
 	}
@@ -264,7 +265,7 @@ func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttach
 	case a.load != nil && (mediaType == "multipart/signed" || strings.Contains(class, ".smime") && len(m.attachments) == 1 || strings.EqualFold(f.name, "smime.p7m")):
 		return w.mapiSigned(c, a)
 	case id != "" && len(m.attachments) <= maxBodyPictures && bytes.Contains(body, []byte("cid:"+id)):
-		c.pictures = append(c.pictures, mailFileName(core.FirstOf(f.name, id)))
+		c.pictures = append(c.pictures, mailFileName(cmp.Or(f.name, id)))
 		return nil
 	case !strings.Contains(f.name, "."):
 		f.mediaType = mediaType

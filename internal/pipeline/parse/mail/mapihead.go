@@ -3,20 +3,18 @@ package mail
 import (
 	"cmp"
 	"strings"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // head prefers the properties, which Outlook shows, to the header that the mail arrived with.
 func (m *mapiMessage) head() mailHead {
 	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).Text, "Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
-	h := mailHead{subject: core.FirstOf(m.text(m.props, mapiSubject, mapiTopic), arrived.subject), sent: arrived.sent, more: m.details()}
+	h := mailHead{subject: cmp.Or(m.text(m.props, mapiSubject, mapiTopic), arrived.subject), sent: arrived.sent, more: m.details()}
 	h.from = m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail)
 	if sender := m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail); strings.HasPrefix(sender, h.from) {
 		h.from = sender // the same one, of whom more may be known
 	}
 	if !strings.Contains(h.from, "@") {
-		h.from = core.FirstOf(arrived.from, h.from)
+		h.from = cmp.Or(arrived.from, h.from)
 	}
 	var lists [4][]string
 	for _, r := range m.recipients {
@@ -25,9 +23,9 @@ func (m *mapiMessage) head() mailHead {
 			lists[at] = append(lists[at], person)
 		}
 	}
-	h.to = core.FirstOf(strings.Join(lists[1], ", "), m.text(m.props, mapiDisplayTo), arrived.to)
-	h.cc = core.FirstOf(strings.Join(lists[2], ", "), m.text(m.props, mapiDisplayCc), arrived.cc)
-	h.bcc = core.FirstOf(strings.Join(lists[3], ", "), m.text(m.props, mapiDisplayBcc))
+	h.to = cmp.Or(strings.Join(lists[1], ", "), m.text(m.props, mapiDisplayTo), arrived.to)
+	h.cc = cmp.Or(strings.Join(lists[2], ", "), m.text(m.props, mapiDisplayCc), arrived.cc)
+	h.bcc = cmp.Or(strings.Join(lists[3], ", "), m.text(m.props, mapiDisplayBcc))
 	if h.sent.IsZero() {
 		h.sent, h.date = cmp.Or(m.props.time(mapiSubmitted), m.props.time(mapiDelivered)), arrived.date
 	}
@@ -41,7 +39,7 @@ func (m *mapiMessage) person(p mapiProperties, nameID uint32, addressIDs ...uint
 		switch address := m.text(p, id); {
 		case !strings.Contains(address, "@") || strings.HasPrefix(address, "/"):
 		case name == "" || strings.Contains(name, address):
-			return core.FirstOf(name, address)
+			return cmp.Or(name, address)
 		default:
 			return name + " <" + address + ">"
 		}

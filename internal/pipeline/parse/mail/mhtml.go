@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"cmp"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline"
@@ -39,8 +40,8 @@ func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 		if !whole {
 			w.warn("the saved page is truncated or corrupt")
 		}
-		text := w.decode(data, core.FirstOf(p.params["charset"], htmlCharset(data)))
-		head, err := htmldoc.Page(w.b, text, strings.HasPrefix(core.FirstOf(p.fields["content-location"], "http"), "http"))
+		text := w.decode(data, cmp.Or(p.params["charset"], htmlCharset(data)))
+		head, err := htmldoc.Page(w.b, text, strings.HasPrefix(cmp.Or(p.fields["content-location"], "http"), "http"))
 		switch {
 		case i > 0 && pipeline.ReasonOf(err) == core.ReasonTooDeep:
 			w.warn("a frame of the page was skipped: %s", messageOfFailure(err))
@@ -52,7 +53,7 @@ func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 	}
 	out := w.done(core.TypeMHTML, mailHead{})
 	first.Describe(out)
-	out.Title = core.FirstOf(out.Title, mailFileName(mailField(root.fields["subject"], w.charset)))
+	out.Title = cmp.Or(out.Title, mailFileName(mailField(root.fields["subject"], w.charset)))
 	return out, nil
 }
 

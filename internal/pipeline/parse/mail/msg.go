@@ -2,7 +2,9 @@ package mail
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,12 +89,7 @@ func (r *msgReader) message(f *msgFolder, header, depth int) (*mapiMessage, erro
 		return nil, err
 	}
 	m := &mapiMessage{props: props}
-	names := make([]string, 0, len(f.folders))
-	for name := range f.folders {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(f.folders)) {
 		sub, isRecipient := f.folders[name], strings.HasPrefix(name, msgRecipientPrefix)
 		if !isRecipient && !strings.HasPrefix(name, msgAttachmentPrefix) {
 			continue
@@ -118,7 +115,7 @@ func (r *msgReader) attachment(f *msgFolder, props mapiProperties, depth int) ma
 		a.message = func() (*mapiMessage, error) { return r.message(inner, 24, depth+1) }
 	case inner != nil:
 		a.load = func() ([]byte, error) {
-			if path := core.FirstOf(inner.streams["package"], inner.streams["contents"]); path != "" {
+			if path := cmp.Or(inner.streams["package"], inner.streams["contents"]); path != "" {
 				return r.ole.Read(path)
 			}
 			return nil, core.Failf(core.ReasonUnsupported, "it is an embedded object; save it as a separate file")

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -21,7 +22,7 @@ type chartSeries struct {
 // workbook that they come from.
 func (o *officeReader) chart(b *core.Builder, space *core.XMLNode, part string) error {
 	for _, title := range space.All("title") {
-		if err := b.Paragraph(core.FirstOf(drawingText(title.At("tx")), chartName(title.At("tx")))); err != nil {
+		if err := b.Paragraph(cmp.Or(drawingText(title.At("tx")), chartName(title.At("tx")))); err != nil {
 			return err
 		}
 	}
@@ -69,8 +70,8 @@ func chartSeriesOf(space *core.XMLNode) []chartSeries {
 			if s.LocalName() == "ser" {
 				series = append(series, chartSeries{
 					name:       chartName(s.At("tx")),
-					categories: chartPoints(core.OrDefault(s.At("cat"), s.At("xVal")), from1904),
-					values:     chartPoints(core.OrDefault(s.At("val"), s.At("yVal")), from1904),
+					categories: chartPoints(cmp.Or(s.At("cat"), s.At("xVal")), from1904),
+					values:     chartPoints(cmp.Or(s.At("val"), s.At("yVal")), from1904),
 				})
 			}
 		}
@@ -108,7 +109,7 @@ func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 		}
 		own := map[int]string{}
 		for _, pt := range level.All("pt") {
-			own[core.XMLInt(pt.Attribute("idx"), len(own))] = chartValue(core.Collapse(pt.Content()), core.FirstOf(pt.Attribute("formatCode"), format, plain), from1904)
+			own[core.XMLInt(pt.Attribute("idx"), len(own))] = chartValue(core.Collapse(pt.Content()), cmp.Or(pt.Attribute("formatCode"), format, plain), from1904)
 		}
 		if i == 0 {
 			points = own
@@ -119,7 +120,7 @@ func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 			if len(group) > longest {
 				group = ""
 			}
-			group = core.FirstOf(own[at], group)
+			group = cmp.Or(own[at], group)
 			points[at] = strings.TrimSpace(group + " " + points[at])
 		}
 	}

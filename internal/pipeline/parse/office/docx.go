@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strconv"
 
@@ -48,7 +49,7 @@ func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	out := b.Done(core.TypeDOCX)
 	out.Metadata, out.Warnings = meta, d.warnings
-	out.Title = core.FirstOf(meta["title"], d.title.styled, d.title.heading)
+	out.Title = cmp.Or(meta["title"], d.title.styled, d.title.heading)
 	return out, nil
 }
 
@@ -210,7 +211,7 @@ func (d *docxReader) notes(w *core.XMLWalk, b *core.Builder) error {
 func (d *docxReader) endSection(section *core.XMLNode) {
 	for _, kind := range []string{"headerReference", "footerReference"} {
 		for _, ref := range section.Children() {
-			if pages := core.FirstOf(ref.Attribute("type"), "default"); ref.LocalName() == kind {
+			if pages := cmp.Or(ref.Attribute("type"), "default"); ref.LocalName() == kind {
 				d.section[kind+pages] = docxMargin{d.rels[ref.Attribute("id")].Target, pages}
 			}
 		}

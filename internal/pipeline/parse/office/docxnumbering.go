@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strings"
 
@@ -105,7 +106,7 @@ func (n *docxNumbering) next(f docxFormat, style string) string {
 	var levels [core.ListLevels]docxLevel
 	at := core.ListLevelIndex(f.listLevel)
 	for i := range levels {
-		if l := core.OrDefault(list.levels[i], d.levels[i]); l != nil {
+		if l := cmp.Or(list.levels[i], d.levels[i]); l != nil {
 			levels[i] = *l
 		}
 		if f.listLevel == "" && style != "" && levels[i].style == style {

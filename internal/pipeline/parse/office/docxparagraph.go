@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strconv"
 	"strings"
@@ -169,8 +170,8 @@ func (d *docxReader) detail(n *core.XMLNode, p *docxParagraph) error {
 		p.props, p.format = n, d.styles.resolve(docxFormatOf(n, nil), n.At("pStyle").Val())
 	case "rPr":
 		own := d.styles.resolve(docxFormatOf(nil, n), n.At("rStyle").Val())
-		p.run.bold, p.run.hidden = core.FirstOf(own.bold, p.run.bold), core.FirstOf(own.hidden, p.run.hidden)
-		p.run.position, p.run.struck = own.position, core.FirstOf(own.struck, p.run.struck)
+		p.run.bold, p.run.hidden = cmp.Or(own.bold, p.run.bold), cmp.Or(own.hidden, p.run.hidden)
+		p.run.position, p.run.struck = own.position, cmp.Or(own.struck, p.run.struck)
 		p.font = n.At("rFonts").Attribute("ascii")
 	case "oMath":
 		return d.write(p, ommlText(n))
@@ -200,13 +201,13 @@ func (d *docxReader) field(n *core.XMLNode, p *docxParagraph) error {
 // docxFormValue is what a check box or a list to choose from shows: these fields have no result.
 func docxFormValue(form *core.XMLNode) string {
 	if box := form.At("checkBox"); box != nil {
-		if core.OrDefault(box.At("checked"), box.At("default")).On() {
+		if cmp.Or(box.At("checked"), box.At("default")).On() {
 			return "☒"
 		}
 		return "☐"
 	}
 	list := form.At("ddList")
-	entries, chosen := list.All("listEntry"), core.XMLInt(core.OrDefault(list.At("result"), list.At("default")).Val(), 0)
+	entries, chosen := list.All("listEntry"), core.XMLInt(cmp.Or(list.At("result"), list.At("default")).Val(), 0)
 	if chosen >= 0 && chosen < len(entries) {
 		return entries[chosen].Val()
 	}

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strconv"
 	"strings"
@@ -34,7 +35,7 @@ func docxFormatOf(paragraph, run *core.XMLNode) docxFormat {
 		outline: paragraph.At("outlineLvl").Val(),
 		list:    paragraph.At("numPr", "numId").Val(), listLevel: paragraph.At("numPr", "ilvl").Val(),
 		bold: state(run.At("b")), hidden: state(run.At("vanish")), position: run.At("vertAlign").Val(),
-		struck: state(core.OrDefault(struckBy(run.At("dstrike")), run.At("strike"))),
+		struck: state(cmp.Or(struckBy(run.At("dstrike")), run.At("strike"))),
 	}
 }
 
@@ -89,11 +90,11 @@ func (s docxStyles) resolve(f docxFormat, id string) docxFormat {
 		if level, ok := strings.CutPrefix(id, "Heading"); ok && !known { // Word has these built in
 			base.outline = strconv.Itoa(core.XMLInt(level, 0) - 1)
 		}
-		f.name, f.outline = core.FirstOf(f.name, base.name), core.FirstOf(f.outline, base.outline)
-		f.list, f.listLevel = core.FirstOf(f.list, base.list), core.FirstOf(f.listLevel, base.listLevel)
-		f.bold, f.hidden = core.FirstOf(f.bold, base.bold), core.FirstOf(f.hidden, base.hidden)
-		f.position, f.headed = core.FirstOf(f.position, base.position), f.headed || base.headed
-		f.struck = core.FirstOf(f.struck, base.struck)
+		f.name, f.outline = cmp.Or(f.name, base.name), cmp.Or(f.outline, base.outline)
+		f.list, f.listLevel = cmp.Or(f.list, base.list), cmp.Or(f.listLevel, base.listLevel)
+		f.bold, f.hidden = cmp.Or(f.bold, base.bold), cmp.Or(f.hidden, base.hidden)
+		f.position, f.headed = cmp.Or(f.position, base.position), f.headed || base.headed
+		f.struck = cmp.Or(f.struck, base.struck)
 		id = base.basedOn
 	}
 	return f

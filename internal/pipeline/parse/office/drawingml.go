@@ -23,7 +23,7 @@ func drawingLine(p *core.XMLNode) string {
 		case "m":
 			line.WriteString(mathJoin(n.All("oMath"), ommlText, "\n"))
 		case "AlternateContent":
-			line.WriteString(core.FirstOf(drawingLine(n.At("Choice")), drawingLine(n.At("Fallback"))))
+			line.WriteString(cmp.Or(drawingLine(n.At("Choice")), drawingLine(n.At("Fallback"))))
 		}
 	}
 	return line.String()
@@ -48,7 +48,7 @@ func (o *officeReader) graphic(b *core.Builder, rels map[string]core.Relation, e
 	case "relIds":
 		what, add = "a diagram", o.diagram
 	default:
-		return o.object(b, part, core.FirstOf(core.Attr(e, "ProgID"), core.Attr(e, "progId")))
+		return o.object(b, part, cmp.Or(core.Attr(e, "ProgID"), core.Attr(e, "progId")))
 	}
 	if !o.job.Zip.Has(part) {
 		o.warn(what + " was skipped: it is not embedded in the file")

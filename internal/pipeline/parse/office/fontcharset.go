@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -74,7 +75,7 @@ func pageOfLanguage(id int) int {
 	case 0xC1A:
 		return 1251
 	}
-	return core.OrDefault(map[int]int{
+	return cmp.Or(map[int]int{
 		0x01: 1256, 0x02: 1251, 0x04: 936, 0x05: 1250, 0x08: 1253, 0x0D: 1255, 0x0E: 1250, 0x11: 932, 0x12: 949,
 		0x15: 1250, 0x18: 1250, 0x19: 1251, 0x1A: 1250, 0x1B: 1250, 0x1C: 1250, 0x1E: 874, 0x1F: 1254, 0x20: 1256,
 		0x22: 1251, 0x23: 1251, 0x24: 1250, 0x25: 1257, 0x26: 1257, 0x27: 1257, 0x29: 1256, 0x2A: 1258, 0x2F: 1251,
@@ -180,7 +181,7 @@ func isGlyphCode(r rune) bool { return r >= 0xF020 && r <= 0xF0FF }
 // show gives the character that the font shows for r; an ornament gives a space.
 func (g glyphs) show(r rune) rune {
 	if isGlyphCode(r) {
-		g = core.OrDefault(g, glyphsSymbol)
+		g = cmp.Or(g, glyphsSymbol)
 	} else if g == glyphsLetters || r <= ' ' || r > 0xFF {
 		return r
 	}

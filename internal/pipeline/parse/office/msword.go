@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -85,7 +86,7 @@ func ParseDOC(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	out := body.b.Done(core.TypeDOC)
 	out.Metadata = summary(j.OLE)
-	out.Title = core.FirstOf(out.Metadata["title"], body.title.styled, body.title.heading)
+	out.Title = cmp.Or(out.Metadata["title"], body.title.styled, body.title.heading)
 	out.Warnings = slices.Concat(d.warnings, d.pages.warnings(), d.passed.warnings(out.Text != ""))
 	return out, nil
 }

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"iter"
 	"strings"
 
@@ -95,7 +96,7 @@ func oldProperty(code int) (later, size int) {
 	case 'c':
 		size = 12
 	}
-	return core.OrDefault(shortProperty(code), code), size
+	return cmp.Or(shortProperty(code), code), size
 }
 
 // shortProperty is the code of a property that Word 6, and pieces of later files, name by one byte.
@@ -258,7 +259,7 @@ func (d *docReader) applyStyle(p *docPara, i, hops int) {
 	s := d.styles[i]
 	d.applyStyle(p, s.basedOn, hops-1)
 	d.apply(p, s.properties)
-	p.style, p.level = s.name, core.OrDefault(s.level, p.level)
+	p.style, p.level = s.name, cmp.Or(s.level, p.level)
 }
 
 func (d *docReader) apply(p *docPara, list core.Octets) {

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -135,7 +136,7 @@ func (s *docStory) character(c rune) error {
 
 func (s *docStory) flush() {
 	if len(s.raw) > 0 {
-		page := core.OrDefault(s.font(s.run.font).page, s.page)
+		page := cmp.Or(s.font(s.run.font).page, s.page)
 		s.pages.guessed(page, s.raw)
 		s.write(s.pages.decode(page, s.raw))
 		s.raw = s.raw[:0]
@@ -169,7 +170,7 @@ func (s *docStory) control(c rune) error {
 	case docHardHyphen:
 		s.write("-")
 	case docNoteMark:
-		s.write(core.FirstOf(s.mark, s.marks[s.at]))
+		s.write(cmp.Or(s.mark, s.marks[s.at]))
 	case docPicture:
 		s.picture()
 	case docShape:

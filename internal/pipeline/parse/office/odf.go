@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"io"
 	"path"
@@ -96,7 +97,7 @@ func (r *odfReader) result() (*pipeline.Parsed, error) {
 	}
 	out := r.b.Done(r.mediaType)
 	out.Metadata, out.Warnings = r.meta, r.warnings
-	out.Title = core.FirstOf(r.meta["title"], r.title.styled, r.title.heading)
+	out.Title = cmp.Or(r.meta["title"], r.title.styled, r.title.heading)
 	return out, nil
 }
 
@@ -135,7 +136,7 @@ func (r *odfReader) readMeta(w *core.XMLWalk, e xml.StartElement) error {
 	} {
 		core.SetMeta(r.meta, key, n.At(name).Content())
 	}
-	core.SetMeta(r.meta, "author", core.FirstOf(n.At("initial-creator").Content(), n.At("creator").Content()))
+	core.SetMeta(r.meta, "author", cmp.Or(n.At("initial-creator").Content(), n.At("creator").Content()))
 	core.SetMeta(r.meta, "keywords", mathJoin(n.All("keyword"), (*core.XMLNode).Content, ", "))
 	return err
 }
@@ -241,7 +242,7 @@ func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 // pageMargins adds what repeats on many slides to the first of them.
 func (r *odfReader) pageMargins(page xml.StartElement, b *core.Builder) error {
 	name := core.Attr(page, "master-page-name")
-	texts := core.OrDefault(r.masters[name], r.job.NewBuilder())
+	texts := cmp.Or(r.masters[name], r.job.NewBuilder())
 	delete(r.masters, name)
 	for _, use := range []string{"use-header-name", "use-footer-name"} {
 		if err := texts.Paragraph(r.footers[core.Attr(page, use)]); err != nil {

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -28,7 +29,7 @@ type odfItem struct {
 }
 
 func (r *odfReader) list(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfPlace) error {
-	at.style = core.FirstOf(core.Attr(e, "style-name"), at.style)
+	at.style = cmp.Or(core.Attr(e, "style-name"), at.style)
 	if at.depth++; at.depth == 1 {
 		at.counter = r.lists.counterOf(e, at.style, r.job.Limits.Blocks)
 	} else if at.depth <= core.ListLevels && at.item.counted && core.Attr(e, "continue-numbering") != "true" {
@@ -36,7 +37,7 @@ func (r *odfReader) list(w *core.XMLWalk, e xml.StartElement, b *core.Builder, a
 	}
 	return w.Children(func(e xml.StartElement) error {
 		in := at
-		in.style = core.FirstOf(core.Attr(e, "style-override"), at.style)
+		in.style = cmp.Or(core.Attr(e, "style-override"), at.style)
 		in.item = &odfItem{counted: e.Name.Local == "list-header", from: core.Attr(e, "start-value")}
 		return r.blocks(w, b, in)
 	})
@@ -77,7 +78,7 @@ func (r *odfReader) label(e xml.StartElement, style odfStyle, at odfPlace) strin
 	case core.Attr(e, "is-list-header") == "true":
 	case at.item != nil && !at.item.counted:
 		at.item.counted = true
-		name := core.FirstOf(at.style, style.list)
+		name := cmp.Or(at.style, style.list)
 		list, counter := r.styles.lists[name], at.counter
 		if list == nil && e.Name.Local == "h" {
 			list, counter = r.styles.outline, &r.lists.headings
@@ -86,9 +87,9 @@ func (r *odfReader) label(e xml.StartElement, style odfStyle, at odfPlace) strin
 	case at.item == nil && e.Name.Local == "h" && style.list != odfNoList:
 		from := ""
 		if core.Attr(e, "restart-numbering") == "true" {
-			from = core.FirstOf(core.Attr(e, "start-value"), "1")
+			from = cmp.Or(core.Attr(e, "start-value"), "1")
 		}
-		return r.styles.outline.next(&r.lists.headings, odfLevelIndex(core.FirstOf(core.Attr(e, "outline-level"), core.Attr(e, "level"))), from)
+		return r.styles.outline.next(&r.lists.headings, odfLevelIndex(cmp.Or(core.Attr(e, "outline-level"), core.Attr(e, "level"))), from)
 	}
 	return ""
 }

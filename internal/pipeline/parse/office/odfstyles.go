@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strconv"
 	"strings"
@@ -62,19 +63,19 @@ func (s *odfStyles) read(w *core.XMLWalk) error {
 func odfStyleOf(n *core.XMLNode) odfStyle {
 	s := odfStyle{
 		parent: n.Attribute("parent-style-name"), weight: n.At("text-properties").Attribute("font-weight"),
-		display: core.FirstOf(n.At("text-properties").Attribute("display"), n.At("table-properties").Attribute("display")),
+		display: cmp.Or(n.At("text-properties").Attribute("display"), n.At("table-properties").Attribute("display")),
 	}
-	s.font = strings.TrimRight(core.FirstOf(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")), "1")
-	s.strike = core.FirstOf(n.At("text-properties").Attribute("text-line-through-style"), n.At("text-properties").Attribute("text-line-through-type"))
+	s.font = strings.TrimRight(cmp.Or(n.At("text-properties").Attribute("font-name"), n.At("text-properties").Attribute("font-family")), "1")
+	s.strike = cmp.Or(n.At("text-properties").Attribute("text-line-through-style"), n.At("text-properties").Attribute("text-line-through-type"))
 	shift, _, _ := strings.Cut(n.At("text-properties").Attribute("text-position"), " ")
 	s.raised = shift == "super" || core.XMLInt(strings.TrimSuffix(shift, "%"), 0) > 0
-	name := core.FirstOf(n.Attribute("display-name"), strings.ReplaceAll(n.Attribute("name"), "_20_", " "))
+	name := cmp.Or(n.Attribute("display-name"), strings.ReplaceAll(n.Attribute("name"), "_20_", " "))
 	if automatic := strings.TrimRight(name, "0123456789"); automatic != "P" && automatic != "MP" && len(name) < 256 {
 		s.name = strings.ToLower(name)
 	}
 	for _, a := range n.Attr {
 		if a.Name.Local == "list-style-name" {
-			s.list = core.FirstOf(a.Value, odfNoList)
+			s.list = cmp.Or(a.Value, odfNoList)
 		}
 	}
 	return s
@@ -115,9 +116,9 @@ func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 
 // over fills what s leaves open from the style that lies under it.
 func (s odfStyle) over(base odfStyle) odfStyle {
-	s.list, s.font, s.raised = core.FirstOf(s.list, base.list), core.FirstOf(s.font, base.font), s.raised || base.raised
-	s.strike = core.FirstOf(s.strike, base.strike)
-	s.weight, s.display = core.FirstOf(s.weight, base.weight), core.FirstOf(s.display, base.display)
+	s.list, s.font, s.raised = cmp.Or(s.list, base.list), cmp.Or(s.font, base.font), s.raised || base.raised
+	s.strike = cmp.Or(s.strike, base.strike)
+	s.weight, s.display = cmp.Or(s.weight, base.weight), cmp.Or(s.display, base.display)
 	return s
 }
 
@@ -136,7 +137,7 @@ func (s *odfListStyle) next(c *core.ListCounter, at int, from string) string {
 	var numbers []string
 	pattern := level.pattern
 	for l := range at + 1 {
-		number := core.ListNumeral(c.Value[l], core.FirstOf(s[l].format, "none"))
+		number := core.ListNumeral(c.Value[l], cmp.Or(s[l].format, "none"))
 		pattern = strings.ReplaceAll(pattern, "%"+strconv.Itoa(l+1)+"%", number)
 		if number != "" && at-l < max(level.shown, 1) {
 			numbers = append(numbers, number)

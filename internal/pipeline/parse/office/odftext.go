@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strings"
 
@@ -108,7 +109,7 @@ func (r *odfReader) paragraph(w *core.XMLWalk, e xml.StartElement, b *core.Build
 		out.label = p.label
 	}
 	if e.Name.Local == "h" {
-		out.level = odfLevelIndex(core.FirstOf(core.Attr(e, "outline-level"), core.Attr(e, "level"))) + 1
+		out.level = odfLevelIndex(cmp.Or(core.Attr(e, "outline-level"), core.Attr(e, "level"))) + 1
 	} else {
 		out.level = headingName(style.name)
 	}

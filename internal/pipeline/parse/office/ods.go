@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"strconv"
@@ -130,7 +131,7 @@ func odsValue(cell xml.StartElement, shown string) string {
 		if at, err := time.Parse("2006-01-02T15:04:05", value); err == nil && len(value) > len("2006-01-02T15:04:05.000") {
 			value = at.Round(time.Second).Format("2006-01-02T15:04:05") // the rest is noise of counting in days
 		}
-		return core.FirstOf(isoCell(value), shown)
+		return cmp.Or(isoCell(value), shown)
 	case "time":
 		if shown == "" || strings.HasPrefix(shown, "#") {
 			return odsClock(core.Attr(cell, "time-value"))
@@ -142,7 +143,7 @@ func odsValue(cell xml.StartElement, shown string) string {
 			return plainNumber(value*100) + "%"
 		}
 	}
-	return core.FirstOf(shown, core.Attr(cell, "string-value"), core.Attr(cell, "boolean-value"))
+	return cmp.Or(shown, core.Attr(cell, "string-value"), core.Attr(cell, "boolean-value"))
 }
 
 // odsClock writes a duration such as PT08H30M00S.
@@ -153,7 +154,7 @@ func odsClock(duration string) string {
 func odsNumber(value, shown string) string {
 	number, err := strconv.ParseFloat(value, 64)
 	if err != nil {
-		return core.FirstOf(shown, value)
+		return cmp.Or(shown, value)
 	}
 	if strings.ContainsAny(value, ".eE") {
 		value = plainNumber(number)

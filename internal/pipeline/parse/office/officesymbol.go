@@ -1,9 +1,8 @@
 package office
 
 import (
+	"cmp"
 	"strings"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // symbolArea is where Office keeps the characters of fonts that have no Unicode of their own.
@@ -42,12 +41,12 @@ func officeSymbol(font string, code rune) string {
 			return string(signs[at])
 		}
 	case font == "Wingdings":
-		return core.FirstOf(map[rune]string{
+		return cmp.Or(map[rune]string{
 			0x4A: "☺", 0x4C: "☹", 0x6F: "☐", 0x71: "☐", 0x72: "☐", 0xA8: "☐", 0x78: "☒", 0xFD: "☒", 0xFE: "☑", 0xFB: "✗", 0xFC: "✓",
 			0xDF: "←", 0xE0: "→", 0xE7: "←", 0xE8: "→",
 		}[low], " ")
 	case font == "Wingdings 2":
-		return core.FirstOf(map[rune]string{0x4F: "✗", 0x50: "✓", 0x52: "☑", 0x53: "☒", 0x54: "☒", 0xA3: "☐"}[low], " ")
+		return cmp.Or(map[rune]string{0x4F: "✗", 0x50: "✓", 0x52: "☑", 0x53: "☒", 0x54: "☒", 0xA3: "☐"}[low], " ")
 	case !strings.Contains(font, "dings"):
 		return string(low)
 	}

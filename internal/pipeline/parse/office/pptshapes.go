@@ -126,7 +126,7 @@ func (s *pptSheet) plain(t pptText) string {
 func (s *pptSheet) emit(t pptText) error {
 	if !s.notes && (t.role == pptTitle || t.role == pptCentredTitle) {
 		text := core.Collapse(core.StripControl(s.plain(t)))
-		s.title = core.FirstOf(s.title, text)
+		s.title = cmp.Or(s.title, text)
 		return s.b.Heading(1, text)
 	}
 	for p := range s.paragraphs(t) {

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"iter"
 	"math/bits"
 	"strconv"
@@ -163,7 +164,7 @@ func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) s
 			i++
 			out.WriteRune(utf16.DecodeRune(c, rune(units[i])))
 		case isGlyphCode(c):
-			out.WriteRune(core.OrDefault(p.glyphs(chars.symbolFont), p.glyphs(chars.font)).show(c))
+			out.WriteRune(cmp.Or(p.glyphs(chars.symbolFont), p.glyphs(chars.font)).show(c))
 		default:
 			out.WriteRune(p.glyphs(chars.font).show(c))
 		}

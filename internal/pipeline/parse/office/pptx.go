@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -71,7 +72,7 @@ func (p *pptxReader) show() error {
 		if err := p.excuse(fmt.Sprintf("slide %d, or a part of it,", i+1), err); err != nil {
 			return err
 		}
-		failed = core.OrDefault(failed, err)
+		failed = cmp.Or(failed, err)
 	}
 	if len(p.b.Blocks) == 0 {
 		return failed
@@ -141,7 +142,7 @@ func (p *pptxReader) page(part string) (err error) {
 	for _, shape := range root.All("sp") {
 		if holder := pptxHolder(shape); !p.notes && (holder == "title" || holder == "ctrTitle") {
 			if text := drawingText(shape.At("txBody")); text != "" {
-				shape.Kids, p.title = nil, core.FirstOf(p.title, core.StripControl(text))
+				shape.Kids, p.title = nil, cmp.Or(p.title, core.StripControl(text))
 				if err := p.b.Heading(1, text); err != nil {
 					return err
 				}
@@ -186,7 +187,7 @@ func (p *pptxReader) backdrop(front *core.XMLNode, rels map[string]core.Relation
 // advice.
 func (p *pptxReader) onSlide(tree *core.XMLNode) *core.XMLNode {
 	return &core.XMLNode{Kids: slices.DeleteFunc(tree.Children(), func(shape *core.XMLNode) bool {
-		place := core.OrDefault(shape.At("spPr", "xfrm"), shape.At("grpSpPr", "xfrm"))
+		place := cmp.Or(shape.At("spPr", "xfrm"), shape.At("grpSpPr", "xfrm"))
 		beside := func(axis string) bool {
 			from, size := core.XMLInt(place.At("off").Attribute(axis), 0), core.XMLInt(place.At("ext").Attribute("c"+axis), 1)
 			return from < 0 && from+size <= 0 || from >= core.XMLInt(p.size.Attribute("c"+axis), from+1)
@@ -198,7 +199,7 @@ func (p *pptxReader) onSlide(tree *core.XMLNode) *core.XMLNode {
 // pptxHolder is the type of the placeholder that a shape fills, "" if it fills none.
 func pptxHolder(shape *core.XMLNode) string {
 	if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil {
-		return core.FirstOf(ph.Attribute("type"), "obj")
+		return cmp.Or(ph.Attribute("type"), "obj")
 	}
 	return ""
 }
@@ -216,7 +217,7 @@ func (p *pptxReader) shapes(parent *core.XMLNode) error {
 		case "chart", "relIds", "oleObj":
 			err = p.graphic(p.b, p.rels, n.StartElement)
 		case "AlternateContent":
-			err = p.shapes(core.OrDefault(n.At("Choice"), n.At("Fallback")))
+			err = p.shapes(cmp.Or(n.At("Choice"), n.At("Fallback")))
 		default:
 			err = p.shapes(n)
 		}
@@ -270,7 +271,7 @@ func (p *pptxReader) table(table *core.XMLNode) error {
 func (p *pptxReader) comments(list *core.XMLNode) error {
 	for _, comment := range list.All("cm") {
 		for _, c := range append([]*core.XMLNode{comment}, comment.All("reply")...) {
-			if text := core.FirstOf(c.At("text").Content(), drawingText(c.At("txBody"))); text != "" {
+			if text := cmp.Or(c.At("text").Content(), drawingText(c.At("txBody"))); text != "" {
 				if err := p.b.Paragraph(officeCommentLabel("Comment", p.authors[c.Attribute("authorId")]) + " " + text); err != nil {
 					return err
 				}

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -18,7 +19,7 @@ type pptxBullet struct {
 
 func pptxBulletOf(props *core.XMLNode) pptxBullet {
 	if auto := props.At("buAutoNum"); auto != nil {
-		return pptxBullet{said: true, scheme: core.FirstOf(auto.Attribute("type"), "arabicPeriod"), start: core.XMLInt(auto.Attribute("startAt"), 1)}
+		return pptxBullet{said: true, scheme: cmp.Or(auto.Attribute("type"), "arabicPeriod"), start: core.XMLInt(auto.Attribute("startAt"), 1)}
 	}
 	sign := props.At("buChar") != nil || props.At("buBlip") != nil
 	return pptxBullet{said: sign || props.At("buNone") != nil, sign: sign}
@@ -48,7 +49,7 @@ type pptxNumbers [core.ListLevels]pptxBullet
 func (n pptxNumbers) under(style *core.XMLNode) pptxNumbers {
 	for level := range n {
 		if len(style.Children()) > 0 {
-			n[level] = core.OrDefault(pptxBulletOf(style.At("lvl"+strconv.Itoa(level+1)+"pPr")), n[level])
+			n[level] = cmp.Or(pptxBulletOf(style.At("lvl"+strconv.Itoa(level+1)+"pPr")), n[level])
 		}
 	}
 	return n
@@ -93,7 +94,7 @@ func pptxParagraphs(b *core.Builder, body *core.XMLNode, usual pipeline.BlockKin
 			continue
 		}
 		level := core.ListLevelIndex(p.At("pPr").Attribute("lvl"))
-		bullet := core.OrDefault(pptxBulletOf(p.At("pPr")), inherited[level])
+		bullet := cmp.Or(pptxBulletOf(p.At("pPr")), inherited[level])
 		if bullet != last[level] {
 			counter.Running[level] = false
 		}

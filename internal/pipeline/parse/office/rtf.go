@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode/utf16"
@@ -89,7 +90,7 @@ func ParseRTF(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	out.MediaType, out.Charset, out.Metadata = core.TypeRTF, "", r.meta
-	out.Title = core.FirstOf(r.meta["title"], r.body.title.styled, r.body.title.heading)
+	out.Title = cmp.Or(r.meta["title"], r.body.title.styled, r.body.title.heading)
 	out.Warnings = slices.Concat(out.Warnings, r.warnings, r.pages.warnings(), r.passed.warnings(out.Text != ""))
 	return out, nil
 }
@@ -229,7 +230,7 @@ func (r *rtfReader) currentFont() rtfFont {
 // pageOf chooses the code page. Programs that write RTF by hand call every font Western and
 // write UTF-8, or words of the document's script, which no Western language has in a row.
 func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
-	page, run := core.OrDefault(font.page, r.page), highRun(raw)
+	page, run := cmp.Or(font.page, r.page), highRun(raw)
 	switch {
 	case run == 0:
 	case r.table != rtfNoTable || r.wrapped != nil && r.sink != nil:
@@ -240,10 +241,10 @@ func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
 	case r.page != 0 && run > 2:
 		page = r.page
 	case page == 0:
-		page = pageOfLanguage(core.OrDefault(r.language, r.defaultLanguage))
+		page = pageOfLanguage(cmp.Or(r.language, r.defaultLanguage))
 		r.pages.guessed(page, raw)
 	}
-	return core.OrDefault(page, pageWestern)
+	return cmp.Or(page, pageWestern)
 }
 
 // unicode writes the character of a \u, which is half of one beyond the basic plane.
@@ -300,7 +301,7 @@ func (r *rtfReader) takeParagraph() flowPara {
 	s, own := r.story, r.para
 	style := r.styleOf(own.style)
 	p := flowPara{text: s.text.String(), label: s.label.String(), style: style.name, depth: max(own.depth, 0), stress: s.stress}
-	if level := core.OrDefault(own.level, style.level); level > 0 && level <= wordListLevels {
+	if level := cmp.Or(own.level, style.level); level > 0 && level <= wordListLevels {
 		p.level = min(level, 6)
 	}
 	if own.inTable {

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -117,7 +118,7 @@ func (r *rtfReader) fontWord(w rtfWord) bool {
 	case "fcharset":
 		font.page = pageOfFont(w.n)
 	case "cpg":
-		font.page = core.OrDefault(font.page, w.n)
+		font.page = cmp.Or(font.page, w.n)
 	default:
 		return false
 	}
@@ -134,7 +135,7 @@ func (r *rtfReader) fontName(text string) {
 	name, _, _ := strings.Cut(r.entryName, ";")
 	font := r.fonts[r.entry]
 	font.glyphs = glyphsOfFont(name)
-	font.page = core.OrDefault(pageOfFontName(name), font.page)
+	font.page = cmp.Or(pageOfFontName(name), font.page)
 	r.fonts[r.entry] = font
 }
 
@@ -145,7 +146,7 @@ func (r *rtfReader) styleWord(w rtfWord) bool {
 		r.collect(func(name string) {
 			name, _, _ = strings.Cut(strings.ToLower(name), ";")
 			name, _, _ = strings.Cut(strings.TrimSpace(name), ",") // other names of it follow
-			r.styles[w.n] = rtfStyle{name: name, level: core.OrDefault(headingName(name), r.para.level), basedOn: r.basedOn}
+			r.styles[w.n] = rtfStyle{name: name, level: cmp.Or(headingName(name), r.para.level), basedOn: r.basedOn}
 			r.spent += flowCellCost
 		})
 	case "sbasedon":

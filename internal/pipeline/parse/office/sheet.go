@@ -81,7 +81,7 @@ func (w *workbook) format(style int) numberFormat {
 	id := int(w.styles[style].format)
 	f, known := w.formats[id]
 	if !known {
-		f = parseNumberFormat(core.OrDefault(w.codes[id], builtinFormat(id)))
+		f = parseNumberFormat(cmp.Or(w.codes[id], builtinFormat(id)))
 		if w.sink != nil && len(f) > 0 && f[0].dated == "" && !strings.HasPrefix(w.codes[id], "00") {
 			f = nil
 		}
@@ -122,7 +122,7 @@ func truthCell(v bool) string { return strings.ToUpper(strconv.FormatBool(v)) }
 
 // errorCell names an error by its number in the binary formats.
 func errorCell(code byte) string {
-	return core.OrDefault(map[byte]string{0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 36: "#NUM!"}[code], "#N/A")
+	return cmp.Or(map[byte]string{0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 36: "#NUM!"}[code], "#N/A")
 }
 
 // put sets a cell of the open sheet. Rows and columns count from 0.

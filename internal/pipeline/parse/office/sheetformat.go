@@ -1,12 +1,11 @@
 package office
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // numberFormat is a number format of Excel, as far as it gives a number its meaning: a date, a
@@ -193,7 +192,7 @@ func (f numberFormat) show(v float64, digits string, date1904 bool) string {
 	s, negative := f.section(v)
 	switch {
 	case s.dated != "":
-		return core.OrDefault(s.showTime(v, date1904), digits)
+		return cmp.Or(s.showTime(v, date1904), digits)
 	case s.lossy:
 		return digits
 	}

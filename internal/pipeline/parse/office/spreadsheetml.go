@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -50,7 +51,7 @@ func ParseSpreadsheetML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 func (s *sheetML) property(e xml.StartElement) error {
 	key := map[string]string{"Author": "author", "LastSaved": "modified"}[e.Name.Local]
 	text, err := s.walk.InnerText()
-	if key = core.OrDefault(key, core.PropertyKey(strings.ToLower(e.Name.Local))); key != "" {
+	if key = cmp.Or(key, core.PropertyKey(strings.ToLower(e.Name.Local))); key != "" {
 		core.SetMeta(s.meta, key, text)
 	}
 	return err
@@ -130,7 +131,7 @@ func (s *sheetML) rows() error {
 		column := 0
 		err := s.walk.Children(func(c xml.StartElement) error {
 			column = core.XMLInt(core.Attr(c, "Index"), column+1)
-			err := s.cell(c, row-1, column-1, core.OrDefault(core.Attr(c, "StyleID"), core.Attr(r, "StyleID")))
+			err := s.cell(c, row-1, column-1, cmp.Or(core.Attr(c, "StyleID"), core.Attr(r, "StyleID")))
 			across, down := core.XMLInt(core.Attr(c, "MergeAcross"), 0), core.XMLInt(core.Attr(c, "MergeDown"), 0)
 			if err == nil && across+down > 0 {
 				err = appendBounded(&s.merges, cellRange{int32(row - 1), int32(column - 1), int32(row - 1 + down), int32(column - 1 + across)})

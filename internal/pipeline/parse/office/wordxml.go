@@ -3,6 +3,7 @@ package office
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/xml"
 	"fmt"
@@ -125,7 +126,7 @@ func ParseWordML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Metadata, out.Title = w.meta, core.FirstOf(w.meta["title"], out.Title)
+	out.Metadata, out.Title = w.meta, cmp.Or(w.meta["title"], out.Title)
 	return out, nil
 }
 

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -181,7 +182,7 @@ func (x *xlsReader) global(r *sheetRecord) error {
 		x.opened = true
 	case biffCodePage:
 		page := r.u16()
-		x.codePage = core.OrDefault(map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page], page)
+		x.codePage = cmp.Or(map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page], page)
 	case biffDate1904:
 		x.date1904 = r.u16() != 0
 	case biffFormat:

@@ -1,6 +1,7 @@
 package office
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -330,7 +331,7 @@ func (w *workbook) listedComment(row, column int, authors []string, by int, text
 		author = ""
 		if _, thread, ok := strings.Cut(text, "linkid=870924"); ok {
 			_, text, _ = strings.Cut(thread, ":")
-			text = core.Collapse(core.OrDefault(text, thread))
+			text = core.Collapse(cmp.Or(text, thread))
 		}
 	}
 	return w.comment(row, column, author, text)

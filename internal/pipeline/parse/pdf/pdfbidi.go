@@ -10,8 +10,6 @@ import (
 	"github.com/klippa-app/go-pdfium/requests"
 	"golang.org/x/text/unicode/bidi"
 	"golang.org/x/text/unicode/norm"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // A PDF tells where letters stand and not in which order they are read, and pdfium turns only
@@ -59,24 +57,24 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 	var out, marks []pdfGlyph
 	for i := from; i < to; i++ {
 		r := p.chars[i]
-		if r == 0 || unicode.Is(unicode.Cf, r) && r != pdfDivided && r != '\u200C' || core.IsSpace(r) && p.isGenerated(i) {
+		if r == 0 || unicode.Is(unicode.Cf, r) && r != pdfDivided && r != '\u200C' || unicode.IsSpace(r) && p.isGenerated(i) {
 			continue
 		}
 		// Programs that shape text give a word to one glyph, and no letter to its others.
-		if !core.IsSpace(r) && (r >= utf8.RuneSelf || unicode.IsControl(r)) && !isRightToLeft(r) && p.isUnmapped(i) {
+		if !unicode.IsSpace(r) && (r >= utf8.RuneSelf || unicode.IsControl(r)) && !isRightToLeft(r) && p.isUnmapped(i) {
 			p.lost = true
 			continue
 		}
 		box := p.box(i, turn)
 		g := pdfGlyph{[]rune{r}, box.left, box.right}
 		switch n := len(out); {
-		case core.IsSpace(r):
+		case unicode.IsSpace(r):
 			if g.right-g.left > 0.1 { // pdfium gives some no width, and a wrong place
 				out = append(out, g)
 			}
 		case unicode.Is(unicode.Mn, r):
 			marks = append(marks, g)
-		case n > 0 && out[n-1].left == g.left && out[n-1].right == g.right && !core.IsSpace(out[n-1].text[0]):
+		case n > 0 && out[n-1].left == g.left && out[n-1].right == g.right && !unicode.IsSpace(out[n-1].text[0]):
 			out[n-1].text = append(out[n-1].text, r)
 		default:
 			out = append(out, g)
@@ -92,7 +90,7 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 	for _, m := range marks {
 		i, _ := slices.BinarySearchFunc(out, m.middle(), func(g pdfGlyph, x float32) int { return cmp.Compare(g.right, x) })
 		i = min(i, len(out)-1)
-		if core.IsSpace(out[i].text[0]) && i+1 < len(out) {
+		if unicode.IsSpace(out[i].text[0]) && i+1 < len(out) {
 			i++
 		}
 		out[i].text = append(out[i].text, m.text...)
@@ -123,7 +121,7 @@ func cellsOfGlyphs(glyphs []pdfGlyph, size float32, rtl bool) []pdfCell {
 	var cell []pdfGlyph
 	space := false
 	for _, g := range glyphs {
-		if core.IsSpace(g.text[0]) {
+		if unicode.IsSpace(g.text[0]) {
 			space = true
 			continue
 		}
@@ -152,7 +150,7 @@ func readingOrder(line []pdfGlyph, rtl bool) []pdfCell {
 	}
 	var words []pdfCell
 	for len(line) > 0 {
-		n := slices.IndexFunc(line, func(g pdfGlyph) bool { return core.IsSpace(g.text[0]) })
+		n := slices.IndexFunc(line, func(g pdfGlyph) bool { return unicode.IsSpace(g.text[0]) })
 		if n < 0 {
 			n = len(line)
 		}

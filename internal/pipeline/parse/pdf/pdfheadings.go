@@ -1,6 +1,7 @@
 package pdf
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -9,8 +10,6 @@ import (
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
 	"github.com/klippa-app/go-pdfium/responses"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 const (
@@ -239,7 +238,7 @@ func noteBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles ma
 			if titles[dest.PageIndex] == nil {
 				titles[dest.PageIndex] = map[string]int8{}
 			}
-			titles[dest.PageIndex][title] = core.OrDefault(titles[dest.PageIndex][title], level)
+			titles[dest.PageIndex][title] = cmp.Or(titles[dest.PageIndex][title], level)
 		}
 		noteBookmarks(b.Children, min(level+1, 6), titles)
 	}

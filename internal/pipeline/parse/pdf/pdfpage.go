@@ -219,11 +219,11 @@ func (l *pdfLine) goesOn(next pdfLine) bool {
 // wordsIn finds the words among the characters [from, to), and the longest of them.
 func (p *pdfPage) wordsIn(from, to int) (words [][2]int, longest [2]int) {
 	for i := from; i < to; i++ {
-		if p.chars[i] == 0 || core.IsSpace(p.chars[i]) {
+		if p.chars[i] == 0 || unicode.IsSpace(p.chars[i]) {
 			continue
 		}
 		w := [2]int{i, i}
-		for ; i < to && !core.IsSpace(p.chars[i]); i++ {
+		for ; i < to && !unicode.IsSpace(p.chars[i]); i++ {
 			if p.chars[i] != 0 {
 				w[1] = i + 1
 			}

@@ -11,8 +11,6 @@ import (
 	"github.com/klippa-app/go-pdfium/enums"
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 const (
@@ -119,11 +117,11 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 func (p *pdfPage) garbage() float64 {
 	var all, unknown, accented, signs float64
 	for i, r := range p.chars {
-		if core.IsSpace(r) || r == 0 && i > 0 && p.chars[i-1] > 0xFFFF {
+		if unicode.IsSpace(r) || r == 0 && i > 0 && p.chars[i-1] > 0xFFFF {
 			continue
 		}
 		all++
-		bullet := (i == 0 || core.IsSpace(p.chars[i-1])) && (i+1 == len(p.chars) || core.IsSpace(p.chars[i+1]))
+		bullet := (i == 0 || unicode.IsSpace(p.chars[i-1])) && (i+1 == len(p.chars) || unicode.IsSpace(p.chars[i+1]))
 		switch {
 		case unicode.IsControl(r) || r == unicode.ReplacementChar || unicode.Is(unicode.Co, r):
 			if !bullet {

@@ -6,8 +6,6 @@ import (
 	"unicode"
 
 	"github.com/klippa-app/go-pdfium/requests"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
@@ -16,7 +14,7 @@ func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 // Any other that touches the number becomes U+FFFD, so that it does not vanish unseen.
 func (p *pdfPage) restoreMinus() {
 	for i, r := range p.chars {
-		if r >= ' ' && r < 0x7F || r == 0 || core.IsSpace(r) || !unicode.IsControl(r) && r != unicode.ReplacementChar && !unicode.Is(unicode.Co, r) {
+		if r >= ' ' && r < 0x7F || r == 0 || unicode.IsSpace(r) || !unicode.IsControl(r) && r != unicode.ReplacementChar && !unicode.Is(unicode.Co, r) {
 			continue
 		}
 		if !slices.ContainsFunc(p.chars[i+1:min(i+3, len(p.chars))], isDigit) {
@@ -68,10 +66,10 @@ func (p *pdfPage) markNumber(first, last int, turn pdfTurn) {
 		start--
 	}
 	before := start - 1
-	for before >= 0 && start-before < 4 && core.IsSpace(p.chars[before]) {
+	for before >= 0 && start-before < 4 && unicode.IsSpace(p.chars[before]) {
 		before--
 	}
-	if before >= 0 && !core.IsSpace(p.chars[before]) && p.chars[before] != 0 && p.isAbove(start, before, turn) {
+	if before >= 0 && !unicode.IsSpace(p.chars[before]) && p.chars[before] != 0 && p.isAbove(start, before, turn) {
 		clear(p.chars[before+1 : start]) // pdfium may see a space or a new line there
 		p.signs[start] = "^"
 		if p.isUnitPower(before, first, last) && start == first {

@@ -1,13 +1,12 @@
 package textdoc
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // the parser's sandbox and minimal images have no zone files
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 const basicDate, basicTime = "20060102", "20060102T150405"
@@ -116,7 +115,7 @@ func (w *cardWriter) eventLines(c, calendar *component) (lines labeledLines) {
 		switch p.name {
 		case "RRULE":
 			lines.add("Repeats", recurrenceInWords(p.value, func(until string) string {
-				return w.times(property{value: until}, core.FirstOf(c.get("DTSTART").params["TZID"], zone))
+				return w.times(property{value: until}, cmp.Or(c.get("DTSTART").params["TZID"], zone))
 			}))
 		case "DUE", "EXDATE", "RDATE", "RECURRENCE-ID":
 			labels := map[string]string{"DUE": "Due", "EXDATE": "Except", "RDATE": "Also", "RECURRENCE-ID": "Replaces the occurrence of"}

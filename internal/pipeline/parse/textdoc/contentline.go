@@ -2,6 +2,7 @@ package textdoc
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"mime/quotedprintable"
 	"regexp"
@@ -67,7 +68,7 @@ func ParseCards(j *core.Job) (*pipeline.Parsed, error) {
 	if w.entries != 1 {
 		w.title = ""
 	}
-	return w.b.DoneText(w.mediaType, t, core.FirstOf(w.calendarName, w.title)), nil
+	return w.b.DoneText(w.mediaType, t, cmp.Or(w.calendarName, w.title)), nil
 }
 
 // LooksLikeCards reports whether the result of [core.FoldHead] begins a calendar or a contact.
@@ -197,9 +198,9 @@ type cardWriter struct {
 func (w *cardWriter) write(c, outermost *component) error {
 	switch c.kind {
 	case "VCALENDAR":
-		w.mediaType, w.calendarName = core.TypeCalendar, core.FirstOf(c.get("X-WR-CALNAME").text(), c.get("NAME").text())
+		w.mediaType, w.calendarName = core.TypeCalendar, cmp.Or(c.get("X-WR-CALNAME").text(), c.get("NAME").text())
 	case "VEVENT", "VTODO", "VJOURNAL":
-		return w.entry(core.FirstOf(c.get("SUMMARY").text(), "Untitled event"), w.eventLines(c, outermost), c.get("DESCRIPTION").text())
+		return w.entry(cmp.Or(c.get("SUMMARY").text(), "Untitled event"), w.eventLines(c, outermost), c.get("DESCRIPTION").text())
 	case "VCARD":
 		return w.entry(contactName(c), contactLines(c), c.get("NOTE").text())
 	}

@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/xml"
 	"slices"
@@ -64,7 +65,7 @@ func ParseFeed(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		case xml.StartElement:
 			switch {
 			case w.Depth == 1 || e.Name.Local == "channel":
-				f.head.language = core.FirstOf(core.Attr(e, "lang"), f.head.language)
+				f.head.language = cmp.Or(core.Attr(e, "lang"), f.head.language)
 			case entry != nil:
 				return entry.read(w, e)
 			case e.Name.Local == "item" || e.Name.Local == "entry":
@@ -106,21 +107,21 @@ func (f *feedEntry) read(w *core.XMLWalk, e xml.StartElement) error {
 	value, err := FeedValue(w, e)
 	switch name {
 	case "title":
-		f.title = core.FirstOf(f.title, value.plain())
+		f.title = cmp.Or(f.title, value.plain())
 	case "link":
 		if rel := core.Attr(e, "rel"); rel == "" || rel == "alternate" {
-			f.link = core.FirstOf(f.link, core.Attr(e, "href"), core.Collapse(value.Text))
+			f.link = cmp.Or(f.link, core.Attr(e, "href"), core.Collapse(value.Text))
 		}
 	case "pubDate", "published", "issued":
-		f.date = core.FirstOf(value.plain(), f.date)
+		f.date = cmp.Or(value.plain(), f.date)
 	case "date", "updated", "modified":
-		f.date = core.FirstOf(f.date, value.plain())
+		f.date = cmp.Or(f.date, value.plain())
 	case "language":
 		f.language = value.plain()
 	case "author", "creator", "contributor", "managingEditor":
 		f.authors = appendFeedValue(f.authors, core.Collapse(value.Text))
 	case "category", "subject", "keywords":
-		f.tags = appendFeedValue(f.tags, core.FirstOf(core.Attr(e, "label"), core.Attr(e, "term"), core.Attr(e, "text"), value.plain()))
+		f.tags = appendFeedValue(f.tags, cmp.Or(core.Attr(e, "label"), core.Attr(e, "term"), core.Attr(e, "text"), value.plain()))
 	case "description", "summary", "subtitle", "tagline", "content", "encoded", "body", "fullitem", "comment_content":
 		f.bodies = append(f.bodies, value)
 	default:
@@ -250,7 +251,7 @@ func (f *feedWriter) entry(e *feedEntry) error {
 		return err
 	}
 	if e.title == "" && len(e.bodies) > 0 { // else its text would stand under the title of the one before
-		e.title, e.date = core.FirstOf(e.date, "Untitled"), ""
+		e.title, e.date = cmp.Or(e.date, "Untitled"), ""
 	}
 	return f.write(2, e)
 }
@@ -332,6 +333,6 @@ func (f *feedWriter) done(mediaType string, t core.Decoded) (*pipeline.Parsed, e
 	core.SetMeta(out.Metadata, "modified", f.head.date)
 	core.SetMeta(out.Metadata, "keywords", strings.Join(f.head.tags, ", "))
 	core.SetMeta(out.Metadata, "link", f.head.link)
-	out.Language = core.FirstOf(core.LanguageTag(f.head.language), out.Language)
+	out.Language = cmp.Or(core.LanguageTag(f.head.language), out.Language)
 	return out, nil
 }

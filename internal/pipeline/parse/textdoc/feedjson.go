@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -49,7 +50,7 @@ func parseJSONFeed(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 }
 
 func (i *jsonFeedItem) fill(j *core.Job, e *feedEntry) error {
-	e.title, e.date, e.link, e.language = i.Title, i.Published, core.FirstOf(i.URL, i.Home), i.Language
+	e.title, e.date, e.link, e.language = i.Title, i.Published, cmp.Or(i.URL, i.Home), i.Language
 	for _, body := range []feedText{{Text: i.Description}, {Text: i.Summary}, {Text: i.Text}, {Text: i.HTML, isHTML: true}} {
 		if body.Text != "" {
 			e.bodies = append(e.bodies, body)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -61,9 +62,9 @@ func flattenJSON(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 // invalid says where the decoder stands.
 func (w *jsonWalk) invalid(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return jsonError(w.src, int64(len(strings.TrimRightFunc(w.src, core.IsSpace))), io.ErrUnexpectedEOF)
+		return jsonError(w.src, int64(len(strings.TrimRightFunc(w.src, unicode.IsSpace))), io.ErrUnexpectedEOF)
 	}
-	rest := strings.TrimLeftFunc(w.src[min(int(w.dec.InputOffset()), len(w.src)):], core.IsSpace)
+	rest := strings.TrimLeftFunc(w.src[min(int(w.dec.InputOffset()), len(w.src)):], unicode.IsSpace)
 	return jsonError(w.src, int64(len(w.src)-len(rest)), err)
 }
 

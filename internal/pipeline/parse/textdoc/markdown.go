@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
@@ -43,8 +44,8 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	out.Metadata, out.MetadataLiterals = meta, literals
-	out.Title = core.FirstOf(out.Metadata["title"], m.title)
-	out.Language = core.FirstOf(core.LanguageTag(out.Metadata["lang"]), core.LanguageTag(out.Metadata["language"]), out.Language)
+	out.Title = cmp.Or(out.Metadata["title"], m.title)
+	out.Language = cmp.Or(core.LanguageTag(out.Metadata["lang"]), core.LanguageTag(out.Metadata["language"]), out.Language)
 	return out, nil
 }
 

@@ -1,7 +1,9 @@
 package textdoc
 
 import (
+	"cmp"
 	"strings"
+	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -34,9 +36,9 @@ func ParseMarkup(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if m.comments {
 		t.Warnings = append(t.Warnings, "comments in the source were skipped")
 	}
-	out := m.b.DoneText(mediaType, t, core.FirstOf(m.meta["title"], m.firstHeading))
+	out := m.b.DoneText(mediaType, t, cmp.Or(m.meta["title"], m.firstHeading))
 	out.Metadata = m.meta
-	out.Language = core.FirstOf(core.LanguageTag(m.meta["language"]), core.LanguageTag(m.meta["lang"]), out.Language)
+	out.Language = cmp.Or(core.LanguageTag(m.meta["language"]), core.LanguageTag(m.meta["lang"]), out.Language)
 	return out, nil
 }
 
@@ -47,7 +49,7 @@ func markupType(j *core.Job) string {
 	case j.KindOfMediaType(declared) == core.KindMarkup:
 		return core.TypeTeX
 	}
-	return core.FirstOf(map[string]string{".org": core.TypeOrg, ".rst": core.TypeRST, ".adoc": core.TypeAsciiDoc, ".asciidoc": core.TypeAsciiDoc}[j.Extension()], core.TypeTeX)
+	return cmp.Or(map[string]string{".org": core.TypeOrg, ".rst": core.TypeRST, ".adoc": core.TypeAsciiDoc, ".asciidoc": core.TypeAsciiDoc}[j.Extension()], core.TypeTeX)
 }
 
 // markupReader is what the readers of these languages share: the lines to come, and the block that is
@@ -71,7 +73,7 @@ type markupReader struct {
 func (m *markupReader) next() string {
 	line, rest, _ := strings.Cut(m.rest, "\n")
 	m.rest = rest
-	return strings.TrimRightFunc(line, core.IsSpace)
+	return strings.TrimRightFunc(line, unicode.IsSpace)
 }
 
 // peek is the line that comes after n others.
@@ -143,7 +145,7 @@ func (m *markupReader) plain(text string) string {
 func (m *markupReader) heading(level int, text string) {
 	if m.flush(); m.err == nil {
 		text = m.plain(text)
-		m.firstHeading = core.FirstOf(m.firstHeading, text)
+		m.firstHeading = cmp.Or(m.firstHeading, text)
 		m.err = m.b.Heading(level, text)
 	}
 }

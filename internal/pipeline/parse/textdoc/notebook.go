@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -92,8 +93,8 @@ func ParseNotebook(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		t.Warnings = append(t.Warnings, fmt.Sprintf("images and other binary data in the notebook were skipped: %d", w.pictures))
 	}
 	text := func(v any) string { s, _ := v.(string); return s }
-	out := w.b.DoneText(core.TypeNotebook, t, core.FirstOf(text(file.Metadata.Title), w.title))
-	core.SetMeta(out.Metadata, "programming_language", core.FirstOf(text(file.Metadata.Language.Name), text(file.Metadata.Kernelspec.Language)))
+	out := w.b.DoneText(core.TypeNotebook, t, cmp.Or(text(file.Metadata.Title), w.title))
+	core.SetMeta(out.Metadata, "programming_language", cmp.Or(text(file.Metadata.Language.Name), text(file.Metadata.Kernelspec.Language)))
 	return out, nil
 }
 
@@ -130,7 +131,7 @@ func (w *notebookWriter) cell(c notebookCell) error {
 	case "markdown":
 		return w.markdown(source)
 	case "heading":
-		w.title = core.FirstOf(w.title, source)
+		w.title = cmp.Or(w.title, source)
 		return w.b.Heading(c.Level, source)
 	case "code":
 		if err := w.b.Add(pipeline.BlockCode, 0, source); err != nil {
@@ -146,7 +147,7 @@ func (w *notebookWriter) markdown(source string) error {
 	if err != nil {
 		return err
 	}
-	w.title = core.FirstOf(w.title, m.title)
+	w.title = cmp.Or(w.title, m.title)
 	for _, block := range m.blocks {
 		text := m.src[block.Start:block.End]
 		if block.Kind == pipeline.BlockHeading {
@@ -201,7 +202,7 @@ func (w *notebookWriter) output(o notebookOutput) error {
 	case page != "" && (plain == "" || strings.Contains(page, "<table")): // the plain form of a table is cut to a width
 		return includeHTML(w.b, page, 2)
 	}
-	return w.b.Add(pipeline.BlockCode, 0, core.FirstOf(notebookShown(plain), forms[3], string(d.JSON)))
+	return w.b.Add(pipeline.BlockCode, 0, cmp.Or(notebookShown(plain), forms[3], string(d.JSON)))
 }
 
 // notebookShown keeps what a terminal shows at last of lines that were written over, as progress bars are.

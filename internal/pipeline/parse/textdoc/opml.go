@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strings"
 
@@ -56,7 +57,7 @@ func opmlItem(b *core.Builder, e xml.StartElement) error {
 			words = append(words, name+": "+core.Collapse(a.Value))
 		}
 	}
-	if link := core.FirstOf(core.Attr(e, "url"), core.Attr(e, "htmlUrl"), core.Attr(e, "xmlUrl")); link != "" {
+	if link := cmp.Or(core.Attr(e, "url"), core.Attr(e, "htmlUrl"), core.Attr(e, "xmlUrl")); link != "" {
 		words = append(words, link)
 	}
 	if err := b.Add(pipeline.BlockListItem, 0, strings.Join(words, "; ")); err != nil {

@@ -2,6 +2,7 @@ package textdoc
 
 import (
 	"strings"
+	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -89,9 +90,9 @@ func appendBlock(blocks []pipeline.Block, kind pipeline.BlockKind, text string, 
 		return blocks
 	}
 	if kind != pipeline.BlockCode {
-		start = end - len(strings.TrimLeftFunc(text[start:end], core.IsSpace))
+		start = end - len(strings.TrimLeftFunc(text[start:end], unicode.IsSpace))
 	}
-	end = start + len(strings.TrimRightFunc(text[start:end], core.IsSpace))
+	end = start + len(strings.TrimRightFunc(text[start:end], unicode.IsSpace))
 	if end <= start {
 		return blocks
 	}
@@ -101,15 +102,12 @@ func appendBlock(blocks []pipeline.Block, kind pipeline.BlockKind, text string, 
 // Lines yields every line with its offset, without its line end.
 func Lines(text string) func(yield func(int, string) bool) {
 	return func(yield func(int, string) bool) {
-		for pos := 0; pos < len(text); {
-			line, next := text[pos:], len(text)
-			if i := strings.IndexByte(line, '\n'); i >= 0 {
-				line, next = line[:i], pos+i+1
-			}
-			if !yield(pos, line) {
+		pos := 0
+		for line := range strings.Lines(text) {
+			if !yield(pos, strings.TrimSuffix(line, "\n")) {
 				return
 			}
-			pos = next
+			pos += len(line)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package textdoc
 
 import (
+	"cmp"
 	"encoding/json"
 	"html"
 	"path"
@@ -59,17 +60,17 @@ func parseSlackDay(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	var first time.Time
 	size := 0
 	err := eachJSON(j, json.RawMessage(t.Text), func(m slackMessage) error {
-		if name := core.FirstOf(m.Profile.RealName, m.Profile.Name); name != "" && len(name) < 200 {
+		if name := cmp.Or(m.Profile.RealName, m.Profile.Name); name != "" && len(name) < 200 {
 			names[m.User] = name
 		}
 		if first.IsZero() {
 			first = slackTime(m.Time)
 		}
-		text, thread := m.content(names), core.FirstOf(m.Thread, m.Time)
+		text, thread := m.content(names), cmp.Or(m.Thread, m.Time)
 		if text == "" || m.Subtype == "channel_join" || m.Subtype == "channel_leave" {
 			return nil
 		}
-		author := core.FirstOf(names[m.User], m.Username, m.Bot.Name, m.User, "Bot")
+		author := cmp.Or(names[m.User], m.Username, m.Bot.Name, m.User, "Bot")
 		switch {
 		case thread != m.Time && threads[thread] == nil: // the thread began in the file of an earlier day
 			author += " (in the thread of " + slackTime(thread).Format(slackTimeFormat) + ")"
@@ -143,11 +144,11 @@ func (m slackMessage) content(names map[string]string) string {
 		target, label, _ := strings.Cut(reference[1:len(reference)-1], "|")
 		switch {
 		case target[0] == '@' || target[0] == '#':
-			return target[:1] + core.FirstOf(label, names[target[1:]], target[1:])
+			return target[:1] + cmp.Or(label, names[target[1:]], target[1:])
 		case target[0] == '!':
-			return core.FirstOf(label, "@"+target[1:])
+			return cmp.Or(label, "@"+target[1:])
 		case label == "" || strings.HasSuffix(target, label):
-			return core.FirstOf(label, target)
+			return cmp.Or(label, target)
 		}
 		return label + " (" + target + ")"
 	})

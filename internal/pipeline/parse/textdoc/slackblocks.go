@@ -1,9 +1,8 @@
 package textdoc
 
 import (
+	"cmp"
 	"strings"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // slackObject is a Block Kit block or element, or a legacy attachment. Apps fill them loosely, so
@@ -53,7 +52,7 @@ func (o slackObject) appendLines(lines []string) []string {
 		lines = slackLines(lines, o[key])
 	}
 	if len(lines) == before {
-		return slackLines(lines, core.FirstOf(o.str("fallback"), o.str("alt_text")))
+		return slackLines(lines, cmp.Or(o.str("fallback"), o.str("alt_text")))
 	}
 	return lines
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
@@ -108,7 +109,7 @@ func (r *subtitleReader) times(line string) []string {
 // cue has an empty line behind it, and none before it.
 func (r *subtitleReader) namesCue(rest string, first bool) bool {
 	if rest = strings.TrimPrefix(rest, "\n"); first && !r.vtt {
-		rest = strings.TrimLeftFunc(rest, core.IsSpace)
+		rest = strings.TrimLeftFunc(rest, unicode.IsSpace)
 	}
 	next, _, _ := strings.Cut(rest, "\n")
 	return r.times(strings.TrimSpace(next)) != nil

@@ -1,11 +1,10 @@
 package textdoc
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // maxTeXArgument is how far the closing brace of a command is looked for.
@@ -60,7 +59,7 @@ func (r *texReader) command(line string) string {
 			break
 		}
 		if level > 0 || name == "frametitle" {
-			r.heading(core.OrDefault(level, slices.Index(r.sections, "subsubsection")+1), strings.ReplaceAll(text, `\\`, " "))
+			r.heading(cmp.Or(level, slices.Index(r.sections, "subsubsection")+1), strings.ReplaceAll(text, `\\`, " "))
 		} else {
 			r.flush()
 			r.property(name, strings.ReplaceAll(text, `\\`, " "))

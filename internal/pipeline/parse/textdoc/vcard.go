@@ -1,16 +1,15 @@
 package textdoc
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
-
-	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 func contactName(c *component) string {
 	n := append(c.get("N").fields(), "", "", "", "") // family, given, middle, prefix, suffix
-	return core.FirstOf(c.get("FN").text(), joinFilled([]string{n[3], n[1], n[2], n[0], n[4]}, " "),
+	return cmp.Or(c.get("FN").text(), joinFilled([]string{n[3], n[1], n[2], n[0], n[4]}, " "),
 		joinFilled(c.get("ORG").fields(), ", "), "Unnamed contact")
 }
 
