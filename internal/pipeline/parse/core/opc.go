@@ -48,12 +48,9 @@ func (a *Archive) kindOfMainPart(name string) Kind {
 		return KindXLSB
 	}
 	root := ""
-	err := a.EachToken(name, func(_ *XMLWalk, t xml.Token) error {
-		if e, ok := t.(xml.StartElement); ok {
-			root = e.Name.Local
-			return io.EOF
-		}
-		return nil
+	err := a.EachElement(name, func(_ *XMLWalk, e xml.StartElement) error {
+		root = e.Name.Local
+		return io.EOF
 	})
 	if !errors.Is(err, io.EOF) {
 		return KindUnknown
@@ -124,8 +121,8 @@ func (a *Archive) Relations(part string) (map[string]Relation, error) {
 	if !a.Has(name) {
 		return rels, nil
 	}
-	err := a.EachToken(name, func(_ *XMLWalk, t xml.Token) error {
-		if e, ok := t.(xml.StartElement); ok && e.Name.Local == "Relationship" && Attr(e, "TargetMode") != "External" {
+	err := a.EachElement(name, func(_ *XMLWalk, e xml.StartElement) error {
+		if e.Name.Local == "Relationship" && Attr(e, "TargetMode") != "External" {
 			rels[Attr(e, "Id")] = Relation{kind: Attr(e, "Type"), Target: a.partName(part, Attr(e, "Target"))}
 		}
 		return nil

@@ -57,8 +57,8 @@ func (w *XMLWalk) InnerText() (string, error) {
 
 // WalkPart calls root for the root element of an entry.
 func (a *Archive) WalkPart(name string, root func(*XMLWalk, xml.StartElement) error) error {
-	return a.EachToken(name, func(w *XMLWalk, t xml.Token) error {
-		if e, ok := t.(xml.StartElement); ok && w.Depth == 1 {
+	return a.EachElement(name, func(w *XMLWalk, e xml.StartElement) error {
+		if w.Depth == 1 {
 			return root(w, e)
 		}
 		return nil

@@ -148,6 +148,16 @@ func (a *Archive) EachToken(name string, f func(*XMLWalk, xml.Token) error) erro
 	return errors.Join(err, rc.Close())
 }
 
+// EachElement calls f for the start of each element of an entry. It may read the rest of the element.
+func (a *Archive) EachElement(name string, f func(*XMLWalk, xml.StartElement) error) error {
+	return a.EachToken(name, func(w *XMLWalk, t xml.Token) error {
+		if e, ok := t.(xml.StartElement); ok {
+			return f(w, e)
+		}
+		return nil
+	})
+}
+
 // Attr returns the attribute of that local name, whatever its namespace.
 func Attr(e xml.StartElement, local string) string {
 	for _, a := range e.Attr {

@@ -73,8 +73,8 @@ type epubBook struct {
 // epubPackage finds and reads the package document.
 func epubPackage(a *core.Archive) (epubBook, error) {
 	opf := ""
-	err := a.EachToken("META-INF/container.xml", func(_ *core.XMLWalk, t xml.Token) error {
-		if e, ok := t.(xml.StartElement); ok && e.Name.Local == "rootfile" && opf == "" {
+	err := a.EachElement("META-INF/container.xml", func(_ *core.XMLWalk, e xml.StartElement) error {
+		if e.Name.Local == "rootfile" && opf == "" {
 			opf = strings.TrimPrefix(core.Attr(e, "full-path"), "/")
 		}
 		return nil
@@ -150,9 +150,8 @@ func refuseDRM(a *core.Archive) error {
 	if !a.Has(name) {
 		return nil
 	}
-	return a.EachToken(name, func(_ *core.XMLWalk, t xml.Token) error {
-		e, ok := t.(xml.StartElement)
-		if !ok || e.Name.Local != "CipherReference" {
+	return a.EachElement(name, func(_ *core.XMLWalk, e xml.StartElement) error {
+		if e.Name.Local != "CipherReference" {
 			return nil
 		}
 		uri := strings.ToLower(core.Attr(e, "URI"))

@@ -32,8 +32,7 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := b.Done(core.TypeHTML)
-	out.Charset, out.Warnings = t.Charset, t.Warnings
+	out := b.DoneText(core.TypeHTML, t, "")
 	if len(b.Anchors) > 0 {
 		out.Anchors = b.Anchors
 	}
@@ -126,27 +125,20 @@ func parseDOM(j *core.Job, src string) (*html.Node, error) {
 		// Reading from memory, the parser fails on its own cap of nesting only.
 		return nil, core.Fail(core.ReasonTooDeep, "the page is nested too deeply", err)
 	}
-	depth := 0
-	for n := doc; n != nil; {
-		switch {
-		case n.FirstChild != nil:
-			n, depth = n.FirstChild, depth+1
-			if depth > j.Limits.Depth+2 { // the document and <html> are not the author's
-				return nil, core.TooDeep(j.Limits)
-			}
-			continue
-		case n.NextSibling != nil:
-			n = n.NextSibling
-			continue
-		}
-		for n = n.Parent; n != nil && n.NextSibling == nil; n = n.Parent {
-			depth--
-		}
-		if n != nil {
-			n, depth = n.NextSibling, depth-1
-		}
+	if isDeeperThan(doc, j.Limits.Depth+2) { // the document and <html> are not the author's
+		return nil, core.TooDeep(j.Limits)
 	}
 	return doc, j.Alive()
+}
+
+// isDeeperThan reports whether a node lies more than so many levels below n. It descends no further than that.
+func isDeeperThan(n *html.Node, levels int) bool {
+	for c := n.FirstChild; c != nil; c = c.NextSibling {
+		if levels <= 0 || isDeeperThan(c, levels-1) {
+			return true
+		}
+	}
+	return false
 }
 
 // Head is what the page says of itself.

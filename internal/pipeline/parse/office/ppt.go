@@ -53,10 +53,7 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 	p.readShared()
 	const slides, masters, notes = 0, 1, 2
 	others := map[int]pptPage{}
-	for _, page := range p.pages(masters) {
-		others[page.id] = page
-	}
-	for _, page := range p.pages(notes) {
+	for _, page := range slices.Concat(p.pages(masters), p.pages(notes)) {
 		others[page.id] = page
 	}
 	for _, page := range p.pages(slides) {

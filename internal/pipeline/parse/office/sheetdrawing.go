@@ -30,8 +30,7 @@ func (w *workbook) drawing(part string) error {
 	if err != nil {
 		return err
 	}
-	return w.job.Zip.EachToken(part, func(walk *core.XMLWalk, t xml.Token) error {
-		e, _ := t.(xml.StartElement)
+	return w.job.Zip.EachElement(part, func(walk *core.XMLWalk, e xml.StartElement) error {
 		switch e.Name.Local {
 		case "Fallback": // a notice to older programs
 			return walk.Skip()

@@ -96,18 +96,8 @@ func (w *workbook) packedSheet(s packedSheet, to core.Relation, read packedParts
 // xlsxReader goes by local names alone, which strict files share with the others.
 type xlsxReader struct{ *workbook }
 
-// elements calls f for the start of each element of a part. It may read the rest of the element.
-func (x xlsxReader) elements(part string, f func(*core.XMLWalk, xml.StartElement) error) error {
-	return x.job.Zip.EachToken(part, func(w *core.XMLWalk, t xml.Token) error {
-		if e, ok := t.(xml.StartElement); ok {
-			return f(w, e)
-		}
-		return nil
-	})
-}
-
 func (x xlsxReader) book(part string) (sheets []packedSheet, err error) {
-	err = x.elements(part, func(_ *core.XMLWalk, e xml.StartElement) error {
+	err = x.job.Zip.EachElement(part, func(_ *core.XMLWalk, e xml.StartElement) error {
 		switch e.Name.Local {
 		case "workbookPr":
 			x.date1904 = x.date1904 || core.XMLTrue(core.Attr(e, "date1904"))
@@ -124,7 +114,7 @@ func (x xlsxReader) book(part string) (sheets []packedSheet, err error) {
 }
 
 func (x xlsxReader) cellStyles(part string) error {
-	return x.elements(part, func(w *core.XMLWalk, list xml.StartElement) error {
+	return x.job.Zip.EachElement(part, func(w *core.XMLWalk, list xml.StartElement) error {
 		if list.Name.Local == "fonts" {
 			return w.Children(func(xml.StartElement) error {
 				var font core.RunStyle
@@ -150,7 +140,7 @@ func (x xlsxReader) cellStyles(part string) error {
 }
 
 func (x xlsxReader) sharedTexts(part string) error {
-	return x.elements(part, func(w *core.XMLWalk, e xml.StartElement) error {
+	return x.job.Zip.EachElement(part, func(w *core.XMLWalk, e xml.StartElement) error {
 		if e.Name.Local != "si" {
 			return nil
 		}
@@ -222,7 +212,7 @@ func unescapeCell(text string) string {
 
 func (x xlsxReader) sheetCells(part string) error {
 	row, column := -1, -1
-	return x.elements(part, func(w *core.XMLWalk, e xml.StartElement) error {
+	return x.job.Zip.EachElement(part, func(w *core.XMLWalk, e xml.StartElement) error {
 		switch e.Name.Local {
 		case "row":
 			row, column = core.XMLInt(core.Attr(e, "r"), row+2)-1, -1
@@ -304,7 +294,7 @@ func cellAddress(ref string) (row, column int, ok bool) {
 
 func (x xlsxReader) comments(part string) error {
 	var authors []string
-	return x.elements(part, func(w *core.XMLWalk, e xml.StartElement) error {
+	return x.job.Zip.EachElement(part, func(w *core.XMLWalk, e xml.StartElement) error {
 		switch e.Name.Local {
 		case "author":
 			name, err := w.InnerText()

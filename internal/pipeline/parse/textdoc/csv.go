@@ -46,8 +46,7 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err := b.TableOf(&table); err != nil {
 		return nil, err
 	}
-	out := b.Done(mediaType)
-	out.Charset, out.Warnings = t.Charset, t.Warnings
+	out := b.DoneText(mediaType, t, "")
 	if table.Guessed {
 		out.Warnings = append(out.Warnings, GuessedHeader)
 	}

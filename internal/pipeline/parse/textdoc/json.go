@@ -54,9 +54,7 @@ func flattenJSON(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if values > 1 {
 		mediaType = core.TypeJSONL
 	}
-	out := w.b.Done(mediaType)
-	out.Charset, out.Warnings, out.Title = t.Charset, t.Warnings, w.title
-	return out, nil
+	return w.b.DoneText(mediaType, t, w.title), nil
 }
 
 // invalid says where the decoder stands.

@@ -54,12 +54,9 @@ func (m *markupReader) orgKeyword(line string) {
 		return
 	}
 	switch key = strings.ToLower(key); {
-	case key == "title":
-		m.property(key, value)
-		m.text(value)
 	case key == "language":
 		m.property(key, value)
-	case key == "author" || key == "date" || key == "description" || key == "keywords" || key == "subtitle":
+	case key == "title" || key == "author" || key == "date" || key == "description" || key == "keywords" || key == "subtitle":
 		m.property(key, value)
 		m.text(value)
 	case key == "caption":
