@@ -78,7 +78,7 @@ func (b *watchedBody) Close() error {
 
 // ThrottledFor reports whether a response asks the client to back off, and for how long; 0 if it does not say.
 func ThrottledFor(resp *http.Response) (time.Duration, bool) {
-	return retryAfter(resp.Header.Get("Retry-After"), time.Now()), (&StatusError{Code: resp.StatusCode}).IsThrottled()
+	return RetryAfter(resp), (&StatusError{Code: resp.StatusCode}).IsThrottled()
 }
 
 type headerKey struct{}

@@ -53,10 +53,6 @@ func urlError(what string, cause error) error {
 	return fetchError(ReasonURL, "the URL cannot be fetched: "+what, false, cause)
 }
 
-func addressError(message string, cause error) error {
-	return fetchError(ReasonAddress, message, false, cause)
-}
-
 // refusedError reports a blocked address. It is only logged; see [unresolvedError].
 type refusedError struct{ why error }
 
@@ -72,10 +68,15 @@ func unresolvedError(cause error) error {
 
 // statusError converts an unexpected status to an error, which is retryable only if the status may
 // be transient.
-func statusError(resp *http.Response, now time.Time) error {
-	e := &StatusError{Code: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), now)}
+func statusError(resp *http.Response) error {
+	e := &StatusError{Code: resp.StatusCode, RetryAfter: RetryAfter(resp)}
 	retry := e.Code == http.StatusRequestTimeout || e.Code == http.StatusTooManyRequests || e.Code >= 500
 	return fetchError(ReasonStatus, fmt.Sprintf("the server returned HTTP status %d", e.Code), retry, e)
+}
+
+// RetryAfter returns how long a response asks to wait, at most a day; 0 if it does not say.
+func RetryAfter(resp *http.Response) time.Duration {
+	return retryAfter(resp.Header.Get("Retry-After"), time.Now())
 }
 
 // retryAfter reads seconds or a date.
@@ -99,7 +100,7 @@ func transportError(parent context.Context, err error) error {
 	if e, ok := errors.AsType[*pipeline.Error](err); ok {
 		return e // from the redirect, address or size check
 	}
-	err = withoutURL(err)
+	err = WithoutURL(err)
 	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "proxyconnect" {
 		return fetchError(ReasonConnection, "the connection to the proxy failed; check fetch.proxy", true, e)
 	}
@@ -117,9 +118,9 @@ func transportError(parent context.Context, err error) error {
 	return fetchError(ReasonConnection, "the connection to the server failed", true, connectionCause(err))
 }
 
-// withoutURL unwraps the HTTP client's url.Error. A URL's query may contain a signature or token,
+// WithoutURL unwraps the HTTP client's url.Error. A URL's query may contain a signature or token,
 // and causes are logged.
-func withoutURL(err error) error {
+func WithoutURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
 	}
@@ -142,21 +143,11 @@ func connectionCause(err error) error {
 
 // isTLS reports whether err is a TLS handshake failure.
 func isTLS(err error) bool {
-	if errors.Is(err, http.ErrSchemeMismatch) {
-		return true
-	}
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return true
-	}
-	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return true
-	}
-	if _, ok := errors.AsType[tls.AlertError](err); ok {
-		return true
-	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return true
-	}
-	_, ok := errors.AsType[x509.HostnameError](err)
+	return errors.Is(err, http.ErrSchemeMismatch) || wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
+		wraps[tls.AlertError](err) || wraps[x509.UnknownAuthorityError](err) || wraps[x509.HostnameError](err)
+}
+
+func wraps[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
 	return ok
 }

@@ -163,7 +163,7 @@ func (f *Fetcher) FetchChanged(ctx context.Context, rawURL string, known Validat
 func (f *Fetcher) get(ctx context.Context, u *url.URL, known Validators) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return nil, urlError("it is malformed", withoutURL(err))
+		return nil, urlError("it is malformed", WithoutURL(err))
 	}
 	req.Header.Set("User-Agent", f.cfg.UserAgent)
 	if known.ETag != "" {
@@ -209,7 +209,7 @@ func (f *Fetcher) receive(ctx context.Context, resp *http.Response, known Valida
 // checkResponse accepts a response that carries the document in an encoding that the transport has decoded.
 func (f *Fetcher) checkResponse(resp *http.Response) error {
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNonAuthoritativeInfo {
-		return statusError(resp, time.Now())
+		return statusError(resp)
 	}
 	if enc := resp.Header.Get("Content-Encoding"); enc != "" && !strings.EqualFold(enc, "identity") {
 		return fetchError(ReasonEncoding, "the server used an unsupported content encoding", false, nil)

@@ -59,7 +59,7 @@ func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, bo
 	postCtx = context.WithValue(postCtx, fetchKey{}, postCtx)
 	req, err := http.NewRequestWithContext(postCtx, http.MethodPost, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return PostResponse{}, urlError("it is malformed", withoutURL(err))
+		return PostResponse{}, urlError("it is malformed", WithoutURL(err))
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("User-Agent", p.f.cfg.UserAgent)
@@ -71,5 +71,5 @@ func (p *Poster) Post(ctx context.Context, rawURL string, header http.Header, bo
 	}
 	defer func() { _ = resp.Body.Close() }()
 	_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // the status has arrived, so read errors do not matter
-	return PostResponse{Status: resp.StatusCode, RetryAfter: retryAfter(resp.Header.Get("Retry-After"), time.Now())}, nil
+	return PostResponse{Status: resp.StatusCode, RetryAfter: RetryAfter(resp)}, nil
 }

@@ -22,7 +22,7 @@ func (f *Fetcher) parseURL(raw string) (*url.URL, error) {
 	}
 	u, err := url.Parse(raw)
 	if err != nil {
-		return nil, urlError("it is malformed", withoutURL(err))
+		return nil, urlError("it is malformed", WithoutURL(err))
 	}
 	return u, f.checkURL(u)
 }
@@ -50,10 +50,10 @@ func (f *Fetcher) checkURL(u *url.URL) error {
 		return nil // a name
 	}
 	if addr.Is4In6() {
-		return addressError("IPv4-mapped addresses are not allowed", nil)
+		return fetchError(ReasonAddress, "IPv4-mapped addresses are not allowed", false, nil)
 	}
 	if err := f.policy.check(addr); err != nil {
-		return addressError("the address is not a public IP address", err)
+		return fetchError(ReasonAddress, "the address is not a public IP address", false, err)
 	}
 	return nil
 }

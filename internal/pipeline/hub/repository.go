@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 const (
@@ -89,7 +91,7 @@ func (r *repository) get(ctx context.Context, path string, offset int64) (*http.
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.options.endpoint()+path, nil)
 	if err != nil {
 		body.stop()
-		return nil, withoutURL(err)
+		return nil, fetch.WithoutURL(err)
 	}
 	request.Header.Set("User-Agent", "granary")
 	request.Header.Set("Accept-Encoding", "identity") // offsets refer to the file itself
@@ -102,7 +104,7 @@ func (r *repository) get(ctx context.Context, path string, offset int64) (*http.
 	response, err := cmp.Or(r.options.Client, http.DefaultClient).Do(request)
 	if err != nil {
 		body.stop()
-		return nil, fmt.Errorf("cannot reach the hub at %s: %w; check the network, or set HF_ENDPOINT to a mirror", request.URL.Host, withoutURL(err))
+		return nil, fmt.Errorf("cannot reach the hub at %s: %w; check the network, or set HF_ENDPOINT to a mirror", request.URL.Host, fetch.WithoutURL(err))
 	}
 	body.ReadCloser, response.Body = response.Body, body
 	switch response.StatusCode {
@@ -115,14 +117,6 @@ func (r *repository) get(ctx context.Context, path string, offset int64) (*http.
 	}
 	_ = body.Close()
 	return nil, err
-}
-
-// withoutURL removes the URL from an error, because a redirect's URL carries a signature.
-func withoutURL(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // watchedBody cancels its request when no data arrives for idleTimeout.
