@@ -369,7 +369,7 @@ linters:
       # main exits; tools of the build print.
       - path: ^tools/release/
         linters: [forbidigo]
-      - path: ^cmd/(granary/main|granary-kms/main|granary-autoscaler/main|internal/(dashboards|plots|protodeps|permissions|reference|uselite-pack|demo|relevance|bench|nodetest|localcluster)/.*)\.go
+      - path: ^cmd/(granary/main|granary-kms/main|granary-autoscaler/main|internal/(dashboards|plots|protodeps|permissions|reference|demo|relevance|bench|nodetest|localcluster)/.*)\.go
         linters: [forbidigo]
 formatters:
   enable: [gofmt, gci]

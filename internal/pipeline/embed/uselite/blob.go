@@ -32,84 +32,6 @@ var builtinBlob []byte
 // aliases them; everything else is expanded to float32 (about 20 MB).
 func Builtin() (*Weights, error) { return DecodeBlob(builtinBlob) }
 
-// EncodeBlob quantises w and returns the blob.
-func EncodeBlob(w *Weights) ([]byte, error) {
-	if err := w.Validate(); err != nil {
-		return nil, err
-	}
-	out := []byte(blobMagic)
-	out = binary.LittleEndian.AppendUint32(out, uint32(len(w.Vocabulary)))
-	for _, p := range w.Vocabulary {
-		if len(p.Text) > math.MaxUint8 {
-			return nil, fmt.Errorf("uselite: piece of %d bytes", len(p.Text))
-		}
-		out = binary.LittleEndian.AppendUint64(out, math.Float64bits(p.Score))
-		out = append(out, byte(len(p.Text)))
-		out = append(out, p.Text...)
-	}
-	out = appendTable(out, &w.Embedding)
-	out = appendFloats(out, w.Freqs)
-	for _, n := range w.norms() {
-		out = appendFloats(appendFloats(out, n.Scale), n.Bias)
-	}
-	for _, d := range w.denses() {
-		out = appendDense(out, d)
-	}
-	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, crc32.MakeTable(crc32.Castagnoli))), nil
-}
-
-func appendFloats(out []byte, values []float32) []byte {
-	for _, v := range values {
-		out = binary.LittleEndian.AppendUint32(out, math.Float32bits(v))
-	}
-	return out
-}
-
-func appendTable(out []byte, t *Table) []byte {
-	out = binary.LittleEndian.AppendUint32(out, uint32(t.Rows))
-	out = binary.LittleEndian.AppendUint32(out, uint32(t.Cols))
-	scales := make([]float32, t.Rows)
-	q := make([]byte, t.Rows*t.Cols)
-	row := make([]float32, t.Cols)
-	for r := range t.Rows {
-		t.row(row, r, 1)
-		scales[r] = quantScale(row, 0, 1)
-		for c, v := range row {
-			q[r*t.Cols+c] = quantise(v, scales[r])
-		}
-	}
-	return append(appendFloats(out, scales), q...)
-}
-
-func appendDense(out []byte, d *Dense) []byte {
-	out = appendFloats(out, d.B)
-	scales := make([]float32, d.Out)
-	for c := range d.Out {
-		scales[c] = quantScale(d.W, c, d.Out)
-	}
-	out = appendFloats(out, scales)
-	for i, v := range d.W {
-		out = append(out, quantise(v, scales[i%d.Out]))
-	}
-	return out
-}
-
-// quantScale maps the largest magnitude of a channel to 127.
-func quantScale(w []float32, first, stride int) float32 {
-	var top float32
-	for i := first; i < len(w); i += stride {
-		top = max(top, w[i], -w[i])
-	}
-	return top / 127
-}
-
-func quantise(v, scale float32) byte {
-	if scale == 0 {
-		return 0
-	}
-	return byte(int8(math.RoundToEven(float64(v / scale))))
-}
-
 // DecodeBlob checks and expands a blob. Errors match [ErrBlob].
 func DecodeBlob(data []byte) (*Weights, error) {
 	const sum = 4
@@ -137,7 +59,10 @@ func DecodeBlob(data []byte) (*Weights, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	return w, w.Validate()
+	if w.Embedding.Rows < len(w.Vocabulary) {
+		return nil, fmt.Errorf("%w: %d rows for %d pieces", ErrBlob, w.Embedding.Rows, len(w.Vocabulary))
+	}
+	return w, nil
 }
 
 // blobReader reads with a sticky error, so that a short blob cannot panic.

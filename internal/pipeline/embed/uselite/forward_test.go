@@ -78,7 +78,7 @@ func cosineNorm(v []float32) float64 {
 }
 
 // testdata/f32.bin is what the float32 weights give for the lines of texts.txt;
-// cmd/internal/uselite-pack makes it.
+// the converter that NOTICE names made it.
 func TestQuantisedModelStaysCloseToFloat32(t *testing.T) {
 	texts, err := os.ReadFile("testdata/texts.txt")
 	if err != nil {
@@ -192,23 +192,6 @@ func TestDamagedBlobIsRefused(t *testing.T) {
 		if _, err := DecodeBlob(blob); !errors.Is(err, ErrBlob) {
 			t.Errorf("%s: %v", name, err)
 		}
-	}
-}
-
-func TestBlobSurvivesARoundTrip(t *testing.T) {
-	w, err := Builtin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := EncodeBlob(w)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(again, builtinBlob) {
-		t.Error("quantising the quantised weights changed them")
-	}
-	if len(again) > 10_000_000 {
-		t.Errorf("%d bytes, at most 10 MB allowed", len(again))
 	}
 }
 

@@ -37,9 +37,6 @@ func NewModel(w *Weights) (*Model, error) {
 }
 
 func newModel(w *Weights, k gemm.Kernel) (*Model, error) {
-	if err := w.Validate(); err != nil {
-		return nil, err
-	}
 	m := &Model{
 		embedding: w.Embedding,
 		timing:    timingSignal(w.Freqs),

@@ -1,10 +1,5 @@
 package uselite
 
-import (
-	"errors"
-	"fmt"
-)
-
 // Shape of the model.
 const (
 	Dims      = 512 // length of an embedding
@@ -45,23 +40,15 @@ type Weights struct {
 	Head       Dense // 512 → 512, before tanh
 }
 
-// Table is the embedding table: either float32 values, or 8-bit values with a
-// scale per row. The 8-bit form may alias read-only memory.
+// Table is the embedding table, in 8-bit values with a scale per row. It may alias read-only memory.
 type Table struct {
 	Rows, Cols int
-	F32        []float32 // Rows × Cols, nil for the 8-bit form
-	Q          []byte    // Rows × Cols values of type int8, nil for the float32 form
-	Scale      []float32 // Rows, with Q only
+	Q          []byte    // Rows × Cols values of type int8
+	Scale      []float32 // Rows
 }
 
 // row writes factor × row id into dst.
 func (t *Table) row(dst []float32, id int, factor float32) {
-	if t.F32 != nil {
-		for i, v := range t.F32[id*t.Cols : (id+1)*t.Cols] {
-			dst[i] = factor * v
-		}
-		return
-	}
 	factor *= t.Scale[id]
 	for i, q := range t.Q[id*t.Cols : (id+1)*t.Cols] {
 		dst[i] = factor * float32(int8(q))
@@ -98,33 +85,3 @@ func denseShapes() [][2]int {
 
 // normWidths returns the width of each of [Weights.norms].
 func normWidths() []int { return []int{embedWidth, Dims, Dims, Dims} }
-
-// Validate checks every shape, so that the forward pass need not.
-func (w *Weights) Validate() error {
-	if w.Embedding.Cols != embedWidth || w.Embedding.Rows < len(w.Vocabulary) {
-		return fmt.Errorf("uselite: embedding table is %d×%d for %d pieces",
-			w.Embedding.Rows, w.Embedding.Cols, len(w.Vocabulary))
-	}
-	cells := w.Embedding.Rows * w.Embedding.Cols
-	f32 := len(w.Embedding.F32) == cells
-	q := len(w.Embedding.Q) == cells && len(w.Embedding.Scale) == w.Embedding.Rows
-	if !f32 && !q {
-		return errors.New("uselite: embedding table has no values")
-	}
-	if len(w.Freqs) != embedWidth/2 {
-		return fmt.Errorf("uselite: %d timing frequencies, want %d", len(w.Freqs), embedWidth/2)
-	}
-	shapes := denseShapes()
-	for i, d := range w.denses() {
-		if d.In != shapes[i][0] || d.Out != shapes[i][1] || len(d.W) != d.In*d.Out || len(d.B) != d.Out {
-			return fmt.Errorf("uselite: matrix %d is %d×%d, want %d×%d", i, d.In, d.Out, shapes[i][0], shapes[i][1])
-		}
-	}
-	widths := normWidths()
-	for i, n := range w.norms() {
-		if len(n.Scale) != widths[i] || len(n.Bias) != widths[i] {
-			return fmt.Errorf("uselite: normalisation %d has width %d, want %d", i, len(n.Scale), widths[i])
-		}
-	}
-	return nil
-}
