@@ -174,18 +174,27 @@ func Download[M interface{ GetData() []byte }](to io.Writer, stream ServerStream
 // ArchivePartSize is the size of one message of an import, in bytes.
 const ArchivePartSize = 512 << 10
 
-// SendParts sends the first message of a stream, and then body in parts of the given size. If the server
-// responds early, it returns nil: the response says why.
-func SendParts[M any](send func(M) error, first M, body io.Reader, size int, message func([]byte) M) error {
-	err := send(first)
+// ClientStream is a stream of requests with one response.
+type ClientStream[M, R any] interface {
+	Send(M) error
+	CloseAndReceive() (R, error)
+}
+
+// Upload opens a stream, sends its first message and then body in parts of the given size, and returns the response.
+func Upload[M, R any, S ClientStream[M, R]](ctx context.Context, open func(context.Context) (S, error), first M, body io.Reader, size int, message func([]byte) M) (res R, err error) {
+	stream, err := open(ctx)
+	if err != nil {
+		return res, err
+	}
+	err = stream.Send(first)
 	for part := make([]byte, size); err == nil; {
 		var n int
 		if n, err = io.ReadFull(body, part); n > 0 {
-			err = cmp.Or(send(message(part[:n])), err)
+			err = cmp.Or(stream.Send(message(part[:n])), err)
 		}
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // also if the server has responded early: the response says why
+		return stream.CloseAndReceive()
 	}
-	return err
+	return res, err
 }

@@ -2,7 +2,6 @@ package connector
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -64,7 +63,10 @@ func previewConnector(ctx context.Context, s *cmdutil.Session, out *output.Print
 
 // awaitConnector follows a run to its end, and then its documents.
 func awaitConnector(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string, number int64) error {
-	run, err := awaitConnectorRun(ctx, s, out, connectorName(args), number)
+	run, err := awaitRun(ctx, s, out, number, "connector", "%d of %d items listed so far", func() ([]*granaryv1.ConnectorRun, error) {
+		res, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: connectorName(args)})
+		return res.GetRuns(), err
+	})
 	if err != nil {
 		return err
 	}
@@ -75,33 +77,6 @@ func awaitConnector(ctx context.Context, s *cmdutil.Session, out *output.Printer
 		res, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.GetConnector, &granaryv1.GetConnectorRequest{Name: connectorName(args)})
 		return res.GetConnector(), err
 	})
-}
-
-func awaitConnectorRun(ctx context.Context, s *cmdutil.Session, out *output.Printer, name string, number int64) (*granaryv1.ConnectorRun, error) {
-	for said := int32(0); ; {
-		res, err := cmdutil.CallWithRetry(ctx, s, s.Connectors.ListConnectorRuns, &granaryv1.ListConnectorRunsRequest{Parent: name})
-		if err != nil {
-			return nil, err
-		}
-		var run *granaryv1.ConnectorRun
-		for _, r := range res.GetRuns() {
-			if r.GetNumber() == number {
-				run = r
-			}
-		}
-		switch {
-		case run == nil:
-			return nil, &cmdutil.Failure{Message: fmt.Sprintf("run %d is no longer in the connector's history", number)}
-		case run.GetEndTime() != nil:
-			return run, nil
-		case out.ErrTTY && run.GetDoneCount() != said:
-			said = run.GetDoneCount()
-			out.Notef("%d of %d items listed so far", said, run.GetListedCount())
-		}
-		if err := s.Sleep(ctx, pollInterval); err != nil {
-			return nil, err
-		}
-	}
 }
 
 func newRunsCmd(a *cmdutil.App) *cobra.Command {

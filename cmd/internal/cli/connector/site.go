@@ -104,6 +104,8 @@ type syncRun interface {
 	GetEndTime() *timestamppb.Timestamp
 	GetError() *granaryv1.DocumentError
 	GetFailedCount() int32
+	GetDoneCount() int32
+	GetListedCount() int32
 }
 
 // runOutcome summarizes a run, which may be a nil message.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -103,7 +104,10 @@ const pollInterval = 500 * time.Millisecond
 
 // await follows a run to its end, and then its documents.
 func (y *SiteSync) await(ctx context.Context, name string, number int64) error {
-	run, err := y.ended(ctx, name, number)
+	run, err := awaitRun(ctx, y.Session, y.Out, number, "site", "%d of %d pages", func() ([]*granaryv1.SiteRun, error) {
+		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+		return res.GetRuns(), err
+	})
 	if err != nil {
 		return err
 	}
@@ -116,28 +120,26 @@ func (y *SiteSync) await(ctx context.Context, name string, number int64) error {
 	})
 }
 
-// ended answers with a run when it is over.
-func (y *SiteSync) ended(ctx context.Context, name string, number int64) (*granaryv1.SiteRun, error) {
-	said := int32(-1)
-	for {
-		res, err := cmdutil.CallWithRetry(ctx, y.Session, y.Session.Sites.ListSiteRuns, &granaryv1.ListSiteRunsRequest{Parent: name})
+// awaitRun polls a source's runs until the one with that number has ended. progress formats its done and listed counts.
+func awaitRun[R syncRun](ctx context.Context, s *cmdutil.Session, out *output.Printer, number int64, kind, progress string, list func() ([]R, error)) (run R, err error) {
+	for said := int32(0); err == nil; err = s.Sleep(ctx, pollInterval) {
+		runs, err := list()
 		if err != nil {
-			return nil, err
+			return run, err
 		}
-		for _, r := range res.GetRuns() {
-			switch {
-			case r.GetNumber() != number:
-			case r.GetEndTime() != nil:
-				return r, nil
-			case y.Out.ErrTTY && r.GetListedCount() > 0 && r.GetDoneCount() != said:
-				said = r.GetDoneCount()
-				y.Out.Notef("%d of %d pages", said, r.GetListedCount())
-			}
+		i := slices.IndexFunc(runs, func(r R) bool { return r.GetNumber() == number })
+		if i < 0 {
+			return run, &cmdutil.Failure{Message: fmt.Sprintf("run %d is no longer in the %s's history", number, kind)}
 		}
-		if err := y.Session.Sleep(ctx, pollInterval); err != nil {
-			return nil, err
+		if run = runs[i]; run.GetEndTime() != nil {
+			return run, nil
+		}
+		if out.ErrTTY && run.GetDoneCount() != said {
+			said = run.GetDoneCount()
+			out.Notef(progress, said, run.GetListedCount())
 		}
 	}
+	return run, err
 }
 
 // sourceLabels are the words that messages use for a site or a connector.

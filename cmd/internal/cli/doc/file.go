@@ -85,18 +85,10 @@ func uploadFile(ctx context.Context, s *cmdutil.Session, spec *granaryv1.FileSpe
 	// Ending ctx, on any return, abandons an unfinished stream: half a file is never taken for one.
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(info.Size()/slowestUpload)*time.Second)
 	defer cancel()
-	stream, err := s.Files.UploadFile(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = cmdutil.SendParts(stream.Send, &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}}, f, uploadPart,
+	return cmdutil.Upload(ctx, s.Files.UploadFile, &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Spec{Spec: spec}}, f, uploadPart,
 		func(data []byte) *granaryv1.UploadFileRequest {
 			return &granaryv1.UploadFileRequest{Part: &granaryv1.UploadFileRequest_Data{Data: data}}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return stream.CloseAndReceive()
 }
 
 func newFileAttachCmd(a *cmdutil.App) *cobra.Command {

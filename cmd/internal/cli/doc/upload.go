@@ -96,18 +96,10 @@ func streamSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Docum
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/slowestUpload)*time.Second)
 	defer cancel()
 	ctx, _ = connect.NewClientContext(ctx)
-	stream, err := s.Docs.UploadDocument(ctx)
-	if err != nil {
-		return addition{}, err
-	}
-	err = cmdutil.SendParts(stream.Send, &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}}, body, uploadPart,
+	res, err := cmdutil.Upload(ctx, s.Docs.UploadDocument, &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Spec{Spec: spec}}, body, uploadPart,
 		func(data []byte) *granaryv1.UploadDocumentRequest {
 			return &granaryv1.UploadDocumentRequest{Part: &granaryv1.UploadDocumentRequest_Data{Data: data}}
 		})
-	if err != nil {
-		return addition{}, err
-	}
-	res, err := stream.CloseAndReceive()
 	if err != nil {
 		if refusedStreaming(ctx, err) {
 			err = errNoStreaming

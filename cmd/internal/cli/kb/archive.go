@@ -73,16 +73,8 @@ func printImportedKB(o *output.Printer, res *granaryv1.ImportKnowledgeBaseRespon
 }
 
 func sendArchive(ctx context.Context, s *cmdutil.Session, from io.Reader, spec *granaryv1.ImportSpec) (*granaryv1.ImportKnowledgeBaseResponse, error) {
-	stream, err := s.Archive.ImportKnowledgeBase(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = cmdutil.SendParts(stream.Send, &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: spec}}, from, cmdutil.ArchivePartSize,
+	return cmdutil.Upload(ctx, s.Archive.ImportKnowledgeBase, &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Spec{Spec: spec}}, from, cmdutil.ArchivePartSize,
 		func(data []byte) *granaryv1.ImportKnowledgeBaseRequest {
 			return &granaryv1.ImportKnowledgeBaseRequest{Part: &granaryv1.ImportKnowledgeBaseRequest_Data{Data: data}}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return stream.CloseAndReceive()
 }

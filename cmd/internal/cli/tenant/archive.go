@@ -37,18 +37,10 @@ no roles are granted. To resume an interrupted import, repeat it with the same -
 }
 
 func sendTenant(ctx context.Context, s *cmdutil.Session, from io.Reader, spec *granaryv1.ImportTenantSpec) (*granaryv1.ImportTenantResponse, error) {
-	stream, err := s.Archive.ImportTenant(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = cmdutil.SendParts(stream.Send, &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: spec}}, from, cmdutil.ArchivePartSize,
+	return cmdutil.Upload(ctx, s.Archive.ImportTenant, &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Spec{Spec: spec}}, from, cmdutil.ArchivePartSize,
 		func(data []byte) *granaryv1.ImportTenantRequest {
 			return &granaryv1.ImportTenantRequest{Part: &granaryv1.ImportTenantRequest_Data{Data: data}}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return stream.CloseAndReceive()
 }
 
 func printImportedTenant(o *output.Printer, res *granaryv1.ImportTenantResponse, checked bool) {
