@@ -3,6 +3,7 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,29 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-func secondSpec() error {
-	return rpc.Invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of an import can be a spec.")
+// importMessage is a message of an import: the spec in the first, and data in the others.
+type importMessage[S any] interface {
+	GetSpec() *S
+	GetData() []byte
+}
+
+// receiveImport returns the spec of an import, and a reader of its archive.
+func receiveImport[S any, M importMessage[S]](ctx context.Context, receive func() (M, error)) (*S, *rpc.Receiver, error) {
+	rpc.ConnectionOf(ctx).Reading()
+	first, err := receive()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, nil, err
+	}
+	if first.GetSpec() == nil {
+		return nil, nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
+	}
+	return first.GetSpec(), &rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
+		msg, err := receive()
+		if err == nil && msg.GetSpec() != nil {
+			err = rpc.Invalid(kb.ReasonRequestInvalid, "spec", "Only the first message of an import can be a spec.")
+		}
+		return msg.GetData(), err
+	}}, nil
 }
 
 // decompressor tells errors of the packing from those of the stream.

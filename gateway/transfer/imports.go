@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,7 +12,6 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/gateway/archive"
 	"granary.dev/granary/gateway/caller"
@@ -31,29 +31,17 @@ import (
 // knowledge base is created, marked as being imported, and filled by the ordinary
 // way of documents. It erases itself if this node does not come to the end.
 func (s archives) ImportKnowledgeBase(ctx context.Context, stream granaryv1connect.ArchiveServiceImportKnowledgeBaseServerStream) (*v1.ImportKnowledgeBaseResponse, error) {
-	rpc.ConnectionOf(ctx).Reading()
-	first, err := stream.Receive()
-	if err != nil && !errors.Is(err, io.EOF) {
+	spec, body, err := receiveImport(ctx, stream.Receive)
+	if err != nil {
 		return nil, err
 	}
-	if first.GetSpec() == nil {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
-	}
-	im := &importer{Backend: s.Backend, ctx: ctx, spec: first.GetSpec(), blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), nextCheck: service.QuotaCheckBytes}
-	if im.key = im.spec.GetRequestId(); im.key == "" {
-		im.key = uuid.NewString()
-	}
+	im := &importer{Backend: s.Backend, ctx: ctx, spec: spec, blobs: make(map[string]journal.BlobInfo), used: make(map[string]bool), nextCheck: service.QuotaCheckBytes,
+		key: cmp.Or(spec.GetRequestId(), uuid.NewString())}
 	defer im.clean()
 	if im.tenant, err = im.limits(); err != nil {
 		return nil, err
 	}
-	summary, err := im.read(&rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
-		msg, err := stream.Receive()
-		if err == nil && msg.GetSpec() != nil {
-			err = secondSpec()
-		}
-		return msg.GetData(), err
-	}})
+	summary, err := im.read(body)
 	if err != nil {
 		return nil, im.explain(err)
 	}
@@ -169,35 +157,29 @@ func (im *importer) Header(h archive.Header) error {
 	if im.workspaceFor != nil {
 		im.create.Workspace = im.workspaceFor(k.Workspace)
 	}
-	if k.Config != nil {
-		im.create.Config = &v1.Config{}
-		if protojson.Unmarshal(k.Config, im.create.Config) != nil {
-			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains invalid settings.")
-		}
-	}
-	if k.Retention != nil {
-		im.create.Retention = &v1.Retention{}
-		if protojson.Unmarshal(k.Retention, im.create.Retention) != nil {
-			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid retention policy.")
-		}
-	}
 	im.create.Labels = k.Labels
-	if k.ExpireAfterIdle != nil {
-		im.create.ExpireAfterIdle = &durationpb.Duration{}
-		if protojson.Unmarshal(k.ExpireAfterIdle, im.create.ExpireAfterIdle) != nil {
-			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid idle expiry.")
-		}
-	}
-	if k.KeepVersions != nil {
-		im.create.KeepVersions = &durationpb.Duration{}
-		if protojson.Unmarshal(k.KeepVersions, im.create.KeepVersions) != nil {
-			return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains an invalid retention period for previous versions.")
-		}
+	err := cmp.Or(decodeSetting(k.Config, &im.create.Config, "invalid settings"), decodeSetting(k.Retention, &im.create.Retention, "an invalid retention policy"),
+		decodeSetting(k.ExpireAfterIdle, &im.create.ExpireAfterIdle, "an invalid idle expiry"),
+		decodeSetting(k.KeepVersions, &im.create.KeepVersions, "an invalid retention period for previous versions"))
+	if err != nil {
+		return err
 	}
 	if err := im.Validate(im.create); err != nil {
 		return err
 	}
 	return im.probe()
+}
+
+// decodeSetting sets a field from its protobuf JSON, if the archive has that.
+func decodeSetting[M proto.Message](raw json.RawMessage, field *M, problem string) error {
+	if raw == nil {
+		return nil
+	}
+	*field = (*field).ProtoReflect().New().Interface().(M)
+	if protojson.Unmarshal(raw, *field) != nil {
+		return rpc.Invalid(kb.ReasonArchiveInvalid, "data", "The archive contains %s.", problem)
+	}
+	return nil
 }
 
 // probe asks whether there may be such a knowledge base, before its sources come. It is

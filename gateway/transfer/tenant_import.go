@@ -1,10 +1,9 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/google/uuid"
@@ -34,29 +33,16 @@ const (
 // is created, so that a node holds one of them at a time; roles are given when the whole
 // archive proved good.
 func (s archives) ImportTenant(ctx context.Context, stream granaryv1connect.ArchiveServiceImportTenantServerStream) (*v1.ImportTenantResponse, error) {
-	rpc.ConnectionOf(ctx).Reading()
-	first, err := stream.Receive()
-	if err != nil && !errors.Is(err, io.EOF) {
+	spec, body, err := receiveImport(ctx, stream.Receive)
+	if err != nil {
 		return nil, err
 	}
-	if first.GetSpec() == nil {
-		return nil, rpc.Invalid(kb.ReasonRequestInvalid, "spec", "The first message of an import must be a spec, not data.")
-	}
-	im := &tenantImporter{Backend: s.Backend, ctx: ctx, spec: first.GetSpec(), key: first.GetSpec().GetRequestId(),
+	im := &tenantImporter{Backend: s.Backend, ctx: ctx, spec: spec, key: cmp.Or(spec.GetRequestId(), uuid.NewString()),
 		workspaces: make(map[string]bool), files: make(map[string]bool), out: &v1.ImportTenantResponse{}}
-	if im.key == "" {
-		im.key = uuid.NewString()
-	}
 	if im.limits, err = (&importer{Backend: s.Backend, ctx: ctx}).limits(); err != nil {
 		return nil, err
 	}
-	err = im.read(&rpc.Receiver{Ctx: ctx, Next: func() ([]byte, error) {
-		msg, err := stream.Receive()
-		if err == nil && msg.GetSpec() != nil {
-			err = secondSpec()
-		}
-		return msg.GetData(), err
-	}})
+	err = im.read(body)
 	if err != nil {
 		return nil, (&importer{}).explain(err)
 	}
