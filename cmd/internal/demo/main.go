@@ -23,7 +23,6 @@ import (
 type options struct {
 	granary string
 	data    string
-	keep    bool
 	limit   int
 }
 
@@ -31,7 +30,6 @@ func main() {
 	var o options
 	flag.StringVar(&o.granary, "granary", "./bin/granary", "the granary binary to run")
 	flag.StringVar(&o.data, "data", "", "data folder of the server, kept afterwards (default a temporary one)")
-	flag.BoolVar(&o.keep, "keep", false, "keep the temporary data folder")
 	flag.IntVar(&o.limit, "limit", 400, "add this many documents at most")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -43,9 +41,9 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, o options) (err error) {
+func run(ctx context.Context, o options) error {
 	if o.limit < 1 || flag.NArg() > 0 {
-		return errors.New("usage: demo [-granary BIN] [-data DIR] [-keep] [-limit N], N at least 1")
+		return errors.New("usage: demo [-granary BIN] [-data DIR] [-limit N], N at least 1")
 	}
 	files, err := findFiles(ctx, o.granary, o.limit)
 	if err != nil {
@@ -54,30 +52,10 @@ func run(ctx context.Context, o options) (err error) {
 	if len(files) == 0 {
 		return errors.New("there is no documentation under GOROOT and GOMODCACHE")
 	}
-	dir := o.data
-	if dir == "" {
-		if dir, err = os.MkdirTemp("", "granary-demo-"); err != nil {
+	return devserver.Run(ctx, o.granary, o.data, nil, func(c *devserver.Client) error {
+		if err := ingest(ctx, c, files); err != nil {
 			return err
 		}
-		if o.keep {
-			fmt.Println("data stay in", dir)
-		} else {
-			defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-		}
-	}
-	s, err := devserver.Start(ctx, o.granary, dir)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Stop()) }()
-	fmt.Printf("granary serves on %s\n\n", s.URL)
-	c, err := s.Dial()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := ingest(ctx, c, files); err != nil {
-		return err
-	}
-	return askAll(ctx, c, files)
+		return askAll(ctx, c, files)
+	})
 }

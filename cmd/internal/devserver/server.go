@@ -4,6 +4,7 @@ package devserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -23,53 +24,50 @@ const (
 	stopWithin  = 20 * time.Second
 )
 
-// Server is the granary process.
-type Server struct {
-	URL     string
-	dir     string
-	port    *porttest.Reservation
-	process *childproc.Process
-}
-
-// Start runs the binary on a free port of the loopback address, and waits until it is ready.
-func Start(ctx context.Context, binary, dir string, flags ...string) (*Server, error) {
-	binary, err := filepath.Abs(binary)
-	if err != nil {
-		return nil, err
+// Run starts the binary on a free loopback port, calls use with a client of it, and stops it.
+// Without dir, the data is in a temporary folder.
+func Run(ctx context.Context, binary, dir string, flags []string, use func(*Client) error) (err error) {
+	if dir == "" {
+		if dir, err = os.MkdirTemp("", "granary-dev-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	logPath := filepath.Join(dir, "server.log")
-	_ = os.Remove(logPath) // of an earlier run, if any
+	binary, absErr := filepath.Abs(binary)
 	port, err := porttest.Reserve(ctx, 1)
-	if err != nil {
-		return nil, err
+	defer port.Release()
+	if err := errors.Join(absErr, err, os.MkdirAll(dir, 0o700)); err != nil {
+		return err
 	}
-	s := &Server{URL: "http://" + port.Addr(), dir: dir, port: port}
+	url, logPath := "http://"+port.Addr(), filepath.Join(dir, "server.log")
+	_ = os.Remove(logPath) // of an earlier run, if any
 	// Without the end of ctx: the server is always stopped in the orderly way.
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "serve", "--dev", "--data", dir, "--listen", port.Addr(), "--metrics", "127.0.0.1:0")
 	cmd.Args = append(cmd.Args, flags...)
-	if s.process, err = childproc.Start(cmd, logPath); err != nil {
-		port.Release()
-		return nil, fmt.Errorf("start %s: %w (build it with `make build`)", binary, err)
+	process, err := childproc.Start(cmd, logPath)
+	if err != nil {
+		return fmt.Errorf("start %s: %w (build it with `make build`)", binary, err)
 	}
 	// The server prints its URL after it has written its token.
-	err = s.process.Await(ctx, startWithin, func(context.Context) bool {
+	err = process.Await(ctx, startWithin, func(context.Context) bool {
 		log, _ := os.ReadFile(logPath)
-		return strings.Contains(string(log), " on "+s.URL)
+		return strings.Contains(string(log), " on "+url)
 	})
 	if err != nil {
-		_ = s.Stop() // err has the log already
-		return nil, err
+		process.Kill()
+		return err
 	}
-	return s, nil
-}
-
-// Stop interrupts the server and waits for its end.
-func (s *Server) Stop() error {
-	defer s.port.Release()
-	return s.process.Stop(context.Background(), os.Interrupt, stopWithin)
+	defer func() { err = errors.Join(err, process.Stop(context.Background(), os.Interrupt, stopWithin)) }()
+	token, err := os.ReadFile(filepath.Join(dir, "dev-token"))
+	if err != nil {
+		return fmt.Errorf("read the server's token: %w", err)
+	}
+	c, err := Dial(url, strings.TrimSpace(string(token)))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return use(c)
 }
 
 // Client speaks the public API as the development tenant.
@@ -81,16 +79,7 @@ type Client struct {
 	Search    granaryv1connect.SearchServiceClient
 }
 
-// Dial connects to the server; Close ends that.
-func (s *Server) Dial() (*Client, error) {
-	token, err := os.ReadFile(filepath.Join(s.dir, "dev-token"))
-	if err != nil {
-		return nil, fmt.Errorf("read the server's token: %w", err)
-	}
-	return Dial(s.URL, strings.TrimSpace(string(token)))
-}
-
-// Dial connects to any server.
+// Dial connects to a server; Close ends that.
 func Dial(url, token string) (*Client, error) {
 	t := &http.Transport{Protocols: new(http.Protocols)}
 	t.Protocols.SetUnencryptedHTTP2(true)

@@ -49,7 +49,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, o options) (err error) {
+func run(ctx context.Context, o options) error {
 	if o.folder == "" || flag.NArg() > 1 {
 		return errors.New("usage: relevance [-granary BIN] [-data DIR] [-config FILE] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/relevance.md says what the folder holds")
 	}
@@ -60,27 +60,17 @@ func run(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	if o.data == "" {
-		if o.data, err = os.MkdirTemp("", "granary-relevance-"); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(o.data)) }()
-	}
-	s, err := devserver.Start(ctx, o.granary, o.data, "--config", o.config, "--tier", "unlimited")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Stop()) }()
-	c, err := s.Dial()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+	return devserver.Run(ctx, o.granary, o.data, []string{"--config", o.config, "--tier", "unlimited"}, func(c *devserver.Client) error {
+		return measure(ctx, c, sets, o.doubt)
+	})
+}
+
+func measure(ctx context.Context, c *devserver.Client, sets []*set, doubt bool) error {
 	if err := ingest(ctx, c, sets); err != nil {
 		return err
 	}
 	tables := []table{rankingTable(), lookAlikeTable(), wordListTable()}
-	if o.doubt {
+	if doubt {
 		tables = []table{doubtTable(sets)}
 	}
 	for _, t := range tables {

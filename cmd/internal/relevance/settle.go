@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/devserver"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline/embed"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -31,10 +32,8 @@ func settle(ctx context.Context, c *devserver.Client, sets []*set) error {
 		case serving.GetWaitReason() == embed.ReasonModelMissing:
 			return embed.MissingModelError(serving.GetModel())
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := ctxtime.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -58,10 +57,8 @@ func awaitRescoringModel(ctx context.Context, c *devserver.Client, sets []*set) 
 		if n > most {
 			most, since = n, time.Now()
 		}
-		select {
-		case <-time.After(settled / 4):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := ctxtime.Sleep(ctx, settled/4); err != nil {
+			return err
 		}
 	}
 	return nil
