@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 )
@@ -73,10 +74,7 @@ func (n *Node) awaitTakeover(ctx context.Context) error {
 		if !slices.ContainsFunc((&operators{n}).describeAll(wait), (*peer).unanswered) {
 			break
 		}
-		select {
-		case <-time.After(recoveryPoll):
-		case <-wait.Done():
-		}
+		_ = ctxtime.Sleep(wait, recoveryPoll) // the loop checks the context
 	}
 	return ctx.Err()
 }

@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/gateway/service/operator"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/storage/postgres"
 )
 
@@ -46,10 +47,7 @@ func (n *Node) startRecoveries(ctx context.Context) error {
 		if others, err := n.database.Recovering(wait); err == nil && len(others) == 0 {
 			break
 		}
-		select {
-		case <-time.After(recoveryPoll):
-		case <-wait.Done():
-		}
+		_ = ctxtime.Sleep(wait, recoveryPoll) // the loop checks the context
 	}
 	return ctx.Err()
 }
@@ -63,10 +61,7 @@ func (n *Node) retryRecoveries(ctx context.Context, step func(context.Context, *
 				break
 			}
 			n.log.Warn("recovery after a database failover is incomplete; retrying", "error", err)
-			select {
-			case <-time.After(delay):
-			case <-ctx.Done():
-			}
+			_ = ctxtime.Sleep(ctx, delay) // the loop checks the context
 		}
 	}
 }

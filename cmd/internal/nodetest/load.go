@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -24,7 +25,7 @@ type Load struct {
 	Writes, Reads, Searches, Lists, Documents atomic.Int64 // that were answered
 
 	t     testing.TB
-	doors doors
+	nodes balancer
 	retry bool
 	stop  chan struct{}
 	wg    sync.WaitGroup
@@ -71,7 +72,7 @@ func (c *Cluster) Load(kbs []string, retry bool, through ...*Member) *Load {
 
 // Use sends clients to one more node, whenever that is ready.
 func (l *Load) Use(m *Member) {
-	d := l.doors.add(m)
+	d := l.nodes.add(m)
 	l.wg.Go(func() { d.watch(l.t.Context(), l.stop) })
 }
 
@@ -91,7 +92,7 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 	tries := 0
 	for {
 		tries++
-		m := l.doors.pick()
+		m := l.nodes.pick()
 		if err = f(ctx, m.Clients); err == nil {
 			break
 		}
@@ -100,10 +101,7 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 		if !l.retry || !passing(err) || ctx.Err() != nil {
 			break
 		}
-		select {
-		case <-time.After(min(10*time.Millisecond<<min(tries, 5), 250*time.Millisecond)):
-		case <-ctx.Done():
-		}
+		_ = ctxtime.Sleep(ctx, min(10*time.Millisecond<<min(tries, 5), 250*time.Millisecond)) // the loop checks the context
 	}
 	l.last.Store(int64(time.Since(start)))
 	l.mu.Lock()
@@ -289,7 +287,7 @@ func (l *Load) End() {
 // check looks at a knowledge base after the clients have stopped.
 func (l *Load) check(k *loadKB) {
 	l.t.Helper()
-	nodes := l.doors.open()
+	nodes := l.nodes.open()
 	for _, m := range nodes {
 		r, err := m.KBs.GetKnowledgeBase(l.t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: k.id})
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -124,9 +125,6 @@ func (i *issuer) follow(ctx context.Context, discover Discover, log *slog.Logger
 			log.Warn("an issuer does not tell where people sign in to the console", "issuer", i.config.Issuer, "error", err)
 		}
 		failing = err != nil
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		_ = ctxtime.Sleep(ctx, pause) // the loop checks the context
 	}
 }

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// doors are the nodes that clients go through, as a load balancer sees them.
-type doors struct {
+// balancer picks the nodes that clients go through, as a load balancer would.
+type balancer struct {
 	mu  sync.Mutex
-	all []*door
+	all []*backend
 }
 
-// door is one node.
-type door struct {
+// backend is one node.
+type backend struct {
 	m     *Member
 	ready atomic.Bool
 }
 
-func (d *doors) add(m *Member) *door {
-	x := &door{m: m}
+func (d *balancer) add(m *Member) *backend {
+	x := &backend{m: m}
 	x.ready.Store(true)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -31,7 +31,7 @@ func (d *doors) add(m *Member) *door {
 }
 
 // open are the nodes that are ready, or all if none is.
-func (d *doors) open() []*Member {
+func (d *balancer) open() []*Member {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var open, all []*Member
@@ -47,7 +47,7 @@ func (d *doors) open() []*Member {
 	return open
 }
 
-func (d *doors) pick() *Member {
+func (d *balancer) pick() *Member {
 	open := d.open()
 	return open[rand.IntN(len(open))]
 }
@@ -57,7 +57,7 @@ func (d *doors) pick() *Member {
 const readyEvery = 25 * time.Millisecond
 
 // watch asks a node whether it is ready until stop is closed.
-func (d *door) watch(ctx context.Context, stop <-chan struct{}) {
+func (d *backend) watch(ctx context.Context, stop <-chan struct{}) {
 	tr := &http.Transport{}
 	defer tr.CloseIdleConnections()
 	client := &http.Client{Transport: tr, Timeout: 5 * time.Second}
@@ -73,7 +73,7 @@ func (d *door) watch(ctx context.Context, stop <-chan struct{}) {
 	}
 }
 
-func (d *door) ask(ctx context.Context, client *http.Client) bool {
+func (d *backend) ask(ctx context.Context, client *http.Client) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.m.URL+"/ready", http.NoBody)
 	if err != nil {
 		return false
