@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // steps bounds the operations a deletion takes; the test fails if it needs more.
@@ -105,7 +106,7 @@ func checkErased(t *testing.T, w *world, uid string, sources []string) {
 	if got := w.listed(); len(got) != 0 {
 		t.Errorf("still listed: %v", got)
 	}
-	if _, err := w.disk.LoadIndex(t.Context(), identity("notes")); !errors.Is(err, journal.ErrNotFound) {
+	if _, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes")); !errors.Is(err, journal.ErrNotFound) {
 		t.Errorf("the index is left: %v", err)
 	}
 	if due, err := w.disk.DueWakeups(t.Context(), time.Now().Add(time.Hour), 10); err != nil || len(due) != 0 {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // saved gives a knowledge base whose node was stopped and started: it has snapshots, and sleeps.
@@ -102,7 +103,7 @@ func TestAnEarlyReadOfAFormerIncarnationIsNotUsed_INV8(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{longJournal: 1}, func(t *testing.T, w *world) {
 		c := w.saved(2)
-		former, err := w.disk.LoadIndex(t.Context(), identity("notes"))
+		former, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // capIndexes gives the cap that the test wants, which holds until the test ends.
@@ -143,7 +144,7 @@ func TestNoLaterSnapshotHasWordsOfAnErasedDocument_I3(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		w.stop()
-		data, err := w.disk.LoadIndex(t.Context(), identity("notes"))
+		data, err := storagetest.ReadIndex(t.Context(), w.disk, identity("notes"))
 		if kept, erased := bytes.Contains(data, []byte("gamma")), bytes.Contains(data, []byte("omega")); !kept || erased {
 			t.Errorf("it has the others: %v, the erased one: %v; %v", kept, erased, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // shards returns the stored heads and pages of the index, by name. A head is given as its terms.
@@ -20,7 +21,7 @@ func (w *world) shards() map[string]string {
 	names, err := w.disk.IndexShards(w.t.Context(), identity("notes"))
 	out := make(map[string]string)
 	for _, name := range names {
-		data, readErr := w.disk.LoadIndex(w.t.Context(), identity("notes").Shard(name))
+		data, readErr := storagetest.ReadIndex(w.t.Context(), w.disk, identity("notes").Shard(name))
 		if err = errors.Join(err, readErr); !isPage(name) {
 			head, decodeErr := shard.DecodeHead(data)
 			if decodeErr != nil {

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/storagetest"
 )
 
 func (c *client) wantFound(query string, want ...string) {
@@ -444,7 +445,7 @@ func (c *client) wantWord(word string, want ...string) {
 func (w *world) rewriteIndex(name string, change func([]byte) []byte) {
 	w.t.Helper()
 	id := identity(name)
-	data, err := w.disk.LoadIndex(w.t.Context(), id)
+	data, err := storagetest.ReadIndex(w.t.Context(), w.disk, id)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -165,47 +165,6 @@ func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below
 	return nil
 }
 
-// LoadIndex implements journal.Store. journal.ErrCorrupt when the stored bytes
-// do not match their checksum: the index can be built again from the chunks.
-func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, error) {
-	if err := checkIdentity(id); err != nil {
-		return nil, err
-	}
-	row, err := s.readIndexRow(ctx, id, []byte{})
-	if err != nil {
-		return nil, err
-	}
-	return s.indexData(ctx, id, row)
-}
-
-// indexData reads what the row names. When that was replaced since the row
-// was read, its parts are gone and the row has to be read again.
-func (s *Store) indexData(ctx context.Context, id journal.Identity, row indexRow) ([]byte, error) {
-	for {
-		data, complete := row.inline, true
-		if row.parts > 0 {
-			var err error
-			if data, complete, err = s.readParts(ctx, id, row); err != nil {
-				return nil, err
-			}
-		}
-		if complete {
-			if s.codec.Sum(data) != row.sum {
-				return nil, fmt.Errorf("%w: search index of %s", journal.ErrCorrupt, id)
-			}
-			return data, nil
-		}
-		next, err := s.readIndexRow(ctx, id, []byte{})
-		if err != nil {
-			return nil, err
-		}
-		if next.gen == row.gen {
-			return nil, fmt.Errorf("%w: search index of %s has missing parts", journal.ErrCorrupt, id)
-		}
-		row = next
-	}
-}
-
 // readIndexRow appends the inline data to buffer.
 func (s *Store) readIndexRow(ctx context.Context, id journal.Identity, buffer []byte) (r indexRow, err error) {
 	found := false
@@ -219,24 +178,6 @@ func (s *Store) readIndexRow(ctx context.Context, id journal.Identity, buffer []
 		err = fmt.Errorf("%w: search index of %s", journal.ErrNotFound, id)
 	}
 	return r, err
-}
-
-func (s *Store) readParts(ctx context.Context, id journal.Identity, r indexRow) ([]byte, bool, error) {
-	data := make([]byte, 0, r.parts*indexPart)
-	n := 0
-	err := s.read.each(ctx, `
-		SELECT data FROM index_parts
-		WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND gen = ?4 ORDER BY part`,
-		[]any{id.Tenant, id.Kind, id.ID, r.gen}, func(rows *sql.Rows) error {
-			var part sql.RawBytes
-			if err := rows.Scan(&part); err != nil {
-				return classify(err)
-			}
-			data = append(data, part...)
-			n++
-			return nil
-		})
-	return data, n == r.parts, err
 }
 
 // OpenIndex implements journal.Store. Each part is a read of its own, so a slow reader holds

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/storagetest"
 )
 
 func testChunks(n int) []journal.Chunk {
@@ -164,7 +165,7 @@ func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 	_, found, err := s.FindIdempotency(t.Context(), f, key)
 	check(t, err)
 	_, snapErr := s.LoadSnapshot(t.Context(), id)
-	_, indexErr := s.LoadIndex(t.Context(), id)
+	_, indexErr := storagetest.ReadIndex(t.Context(), s, id)
 	if !errors.Is(snapErr, journal.ErrNotFound) || !errors.Is(indexErr, journal.ErrNotFound) || len(list) != 0 || found {
 		t.Fatalf("%d events, key found %v, snapshot %v, index %v after the first commit of an erasure",
 			len(list), found, snapErr, indexErr)
@@ -213,29 +214,10 @@ func TestIndexPartsThatNothingNamesAreCollected(t *testing.T) {
 	if n := count(t, s, `SELECT count(*) FROM index_parts`); n != 2 {
 		t.Fatalf("%d parts, want the 2 of the index", n)
 	}
-	data, err := s.LoadIndex(t.Context(), id)
+	data, err := storagetest.ReadIndex(t.Context(), s, id)
 	check(t, err)
 	if len(data) != 2<<20 {
 		t.Fatalf("index of %d bytes", len(data))
-	}
-}
-
-// TestIndexReplacedDuringALoadIsLoadedAnew replaces the index between the two
-// reads of a load.
-func TestIndexReplacedDuringALoadIsLoadedAnew(t *testing.T) {
-	s := openAt(t, t.TempDir(), nil)
-	id := killGrain(0)
-	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
-	check(t, err, s.SaveIndex(t.Context(), f, make([]byte, 3<<20)))
-	stale, err := s.readIndexRow(t.Context(), id, nil)
-	check(t, err)
-	for _, n := range []int{2 << 20, 10} { // by a large one and by a small one
-		check(t, s.SaveIndex(t.Context(), f, make([]byte, n)))
-		data, err := s.indexData(t.Context(), id, stale)
-		check(t, err)
-		if len(data) != n {
-			t.Fatalf("loaded %d bytes, want %d", len(data), n)
-		}
 	}
 }
 
@@ -356,7 +338,7 @@ func TestINV12_StateAndIndexThatChangedOnDiskAreCorrupt(t *testing.T) {
 	f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "n"})
 	check(t, err)
 	load := func() error { _, err := s.LoadSnapshot(t.Context(), id); return err }
-	loadIndex := func() error { _, err := s.LoadIndex(t.Context(), id); return err }
+	loadIndex := func() error { _, err := storagetest.ReadIndex(t.Context(), s, id); return err }
 	check(t, s.SaveSnapshot(t.Context(), f, journal.Snapshot{State: bytes.Repeat([]byte("state "), 1000)}), load())
 	change(t, s, `UPDATE snapshots SET state = CAST(substr(state, 1, length(state) - 1) AS BLOB)`)
 	wantCorrupt(t, "state", load())

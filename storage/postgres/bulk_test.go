@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/storagetest"
 )
 
 func count(t *testing.T, s *Store, query string, args ...any) (n int) {
@@ -189,7 +190,7 @@ func TestIndexWhosePartsAreGoneIsNotPublished(t *testing.T) {
 	if err := root(t, s.bulk).write(t.Context(), save.publishOn); !errors.Is(err, journal.ErrUnavailable) {
 		t.Fatal(err)
 	}
-	if _, err := s.LoadIndex(t.Context(), f.Identity); !errors.Is(err, journal.ErrNotFound) {
+	if _, err := storagetest.ReadIndex(t.Context(), s, f.Identity); !errors.Is(err, journal.ErrNotFound) {
 		t.Fatal(err)
 	}
 }

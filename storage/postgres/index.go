@@ -8,7 +8,6 @@ import (
 	"io"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
@@ -170,54 +169,6 @@ func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below
 			WHERE p.tenant = $1 AND p.kind = $2 AND p.id = $3 AND p.gen >= $4 AND p.gen < $5
 			  AND p.gen IS DISTINCT FROM (SELECT gen FROM indexes WHERE tenant = $1 AND kind = $2 AND id = $3)
 			LIMIT $6))`, id.Tenant, id.Kind, id.ID, from, below)
-}
-
-// LoadIndex implements journal.Store. journal.ErrCorrupt when the stored bytes
-// do not match their checksum: the index can be built again from the chunks.
-func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, error) {
-	if err := checkIdentity(id); err != nil {
-		return nil, err
-	}
-	var data []byte
-	var parts, read, sum int64
-	found := false
-	// One statement sees one index, whatever replaces it meanwhile.
-	err := s.bulk.of(id.Tenant).read(ctx, func(ctx context.Context, q querier) error {
-		rows, err := q.Query(ctx, `
-			SELECT i.parts, i.sum, i.data, p.data FROM indexes i
-			LEFT JOIN LATERAL (SELECT part, data FROM index_parts WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = i.gen ORDER BY part) p ON true
-			WHERE i.tenant = $1 AND i.kind = $2 AND i.id = $3 ORDER BY p.part`, id.Tenant, id.Kind, id.ID)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		for rows.Next() {
-			var inline, part pgtype.DriverBytes // valid until the next row
-			if err := rows.Scan(&parts, &sum, &inline, &part); err != nil {
-				return err
-			}
-			if !found {
-				data = append(make([]byte, 0, max(int(parts)*indexPart, len(inline))), inline...)
-				found = true
-			}
-			if part != nil {
-				data = append(data, part...)
-				read++
-			}
-		}
-		return rows.Err()
-	})
-	switch {
-	case err != nil:
-		return nil, err
-	case !found:
-		return nil, fmt.Errorf("%w: search index of %s", journal.ErrNotFound, id)
-	case read != parts:
-		return nil, fmt.Errorf("%w: search index of %s has missing parts", journal.ErrCorrupt, id)
-	case int64(s.codec.Sum(data)) != sum:
-		return nil, fmt.Errorf("%w: search index of %s", journal.ErrCorrupt, id)
-	}
-	return data, nil
 }
 
 // OpenIndex implements journal.Store. Each part is a read of its own, so a slow reader holds

@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/sealed"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // bare is what a sealed and an unsealed store have in common.
@@ -185,7 +186,7 @@ func BenchmarkSealedIndex(b *testing.B) {
 		return func(n int) {
 			for range n {
 				check(b, s.SaveIndex(b.Context(), f, data))
-				_, err := s.LoadIndex(b.Context(), f.Identity)
+				_, err := storagetest.ReadIndex(b.Context(), s, f.Identity)
 				check(b, err)
 			}
 		}

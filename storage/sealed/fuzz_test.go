@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/codec"
+	"granary.dev/granary/storage/storagetest"
 )
 
 var discard = slog.New(slog.DiscardHandler)
@@ -19,8 +20,8 @@ type fixedIndex struct {
 	data []byte
 }
 
-func (s fixedIndex) LoadIndex(context.Context, journal.Identity) ([]byte, error) {
-	return bytes.Clone(s.data), nil
+func (s fixedIndex) OpenIndex(context.Context, journal.Identity) (io.ReadCloser, error) {
+	return io.NopCloser(bytes.NewReader(s.data)), nil
 }
 
 // FuzzStoredValues reads what somebody put into the store as every kind of value: it
@@ -52,7 +53,7 @@ func FuzzStoredValues(f *testing.F) {
 		r := newRing(&testing.T{}, &oneRow{}, true)
 		r.keep(k)
 		s := &Store{Inner: fixedIndex{data: b}, ring: r, own: k, failures: failures{log: discard}}
-		if data, err := s.LoadIndex(context.Background(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}); err == nil {
+		if data, err := storagetest.ReadIndex(context.Background(), s, journal.Identity{Kind: "kb", Tenant: "acme", ID: "k"}); err == nil {
 			t.Fatalf("opened an index: %x", data)
 		}
 		frames := &frameReader{s: s, ctx: context.Background(), tenant: "acme", thing: blobPlace("acme", "b"), src: bytes.NewReader(b), left: 2}

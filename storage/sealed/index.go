@@ -111,23 +111,6 @@ func (r *indexSealer) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// LoadIndex implements journal.Store.
-func (s *Store) LoadIndex(ctx context.Context, id journal.Identity) ([]byte, error) {
-	b, err := s.Inner.LoadIndex(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	r, err := s.unsealIndex(ctx, id, bytes.NewReader(b))
-	if err != nil {
-		return nil, err
-	}
-	out := bytes.NewBuffer(make([]byte, 0, len(b)+bytes.MinRead))
-	if _, err := out.ReadFrom(r); err != nil {
-		return nil, fmt.Errorf("search index of %s: %w", id, err)
-	}
-	return out.Bytes(), nil
-}
-
 // OpenIndex implements journal.Store. No byte is given out before its frame has opened.
 func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadCloser, error) {
 	stored, err := s.Inner.OpenIndex(ctx, id)

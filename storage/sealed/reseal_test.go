@@ -16,6 +16,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/sealed"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // reencrypt runs a pass to its end, in steps of limit.
@@ -60,7 +61,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 			t.Fatalf("in %d calls: %+v", calls, sum)
 		}
 		for _, x := range []*planted{p, q, r} {
-			if _, err := s.LoadIndex(t.Context(), x.f.Identity); !errors.Is(err, journal.ErrNotFound) {
+			if _, err := storagetest.ReadIndex(t.Context(), s, x.f.Identity); !errors.Is(err, journal.ErrNotFound) {
 				t.Errorf("an index under an earlier key: %v", err)
 			}
 			check(t, s.SaveIndex(t.Context(), x.f, []byte("built anew")))

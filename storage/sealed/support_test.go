@@ -20,6 +20,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/sealed"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // db opens the tables behind the store's back.
@@ -164,7 +165,7 @@ func (p *planted) reads(ctx context.Context, s *sealed.Store) map[string]func() 
 			return err
 		},
 		"snapshot": func() error { _, err := s.LoadSnapshot(ctx, id); return err },
-		"index":    func() error { _, err := s.LoadIndex(ctx, id); return err },
+		"index":    func() error { _, err := storagetest.ReadIndex(ctx, s, id); return err },
 		"chunks":   func() error { _, err := s.Chunks(ctx, p.scope, "a", -1, 10); return err },
 		"chunk by reference": func() error {
 			_, err := s.ChunksByRef(ctx, p.scope, []journal.ChunkRef{{Attempt: "a", Ordinal: 0}})

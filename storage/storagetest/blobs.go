@@ -152,9 +152,7 @@ func blobsPurged(t *testing.T, s *suite) {
 			t.Errorf("%s blob: read %d bytes, %v", name, len(got), err)
 		}
 	}
-	if got, err := s.Journal.LoadIndex(s.ctx, mine); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("the current index: read %d bytes, %v", len(got), err)
-	}
+	s.wantIndex(t, mine, want)
 }
 
 func (s *suite) claim(f journal.Fence, head int64, blobs ...string) error {

@@ -72,7 +72,7 @@ func staleCannotSave(t *testing.T, s *suite) {
 	}
 	_, err = s.Journal.LoadSnapshot(s.ctx, id)
 	wantErr(t, "load snapshot", err, journal.ErrNotFound)
-	_, err = s.Journal.LoadIndex(s.ctx, id)
+	_, err = ReadIndex(s.ctx, s.Journal, id)
 	wantErr(t, "load index", err, journal.ErrNotFound)
 }
 
@@ -154,7 +154,7 @@ func neverActivated(t *testing.T, s *suite) {
 	wantErr(t, "owner", err, journal.ErrNotFound)
 	_, err = s.Journal.LoadSnapshot(s.ctx, id)
 	wantErr(t, "snapshot", err, journal.ErrNotFound)
-	_, err = s.Journal.LoadIndex(s.ctx, id)
+	_, err = ReadIndex(s.ctx, s.Journal, id)
 	wantErr(t, "index", err, journal.ErrNotFound)
 	if list, err := s.Journal.Events(s.ctx, id, 0, 10); err != nil || len(list) != 0 {
 		t.Fatalf("events: %v, %v", list, err)

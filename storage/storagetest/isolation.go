@@ -27,7 +27,7 @@ func journalIsolation(t *testing.T, s *suite) {
 	}
 	_, err := s.Journal.LoadSnapshot(s.ctx, b)
 	wantErr(t, "snapshot", err, journal.ErrNotFound)
-	_, err = s.Journal.LoadIndex(s.ctx, b)
+	_, err = ReadIndex(s.ctx, s.Journal, b)
 	wantErr(t, "index", err, journal.ErrNotFound)
 	s.wantNoKey(t, b, rec.IdempotencyKey)
 	crossed := fa

@@ -233,16 +233,10 @@ func indexFromReader(t *testing.T, s *suite) {
 	for _, n := range []int{0, 1, 256 << 10, 256<<10 + 1, 1 << 20, 3<<20 + 7} {
 		want := noise(uint64(n), n)
 		must(t, s.Journal.SaveIndexFrom(s.ctx, f, bytes.NewReader(want), int64(n)))
-		got, err := s.Journal.LoadIndex(s.ctx, id)
-		must(t, err)
-		if !bytes.Equal(got, want) {
-			t.Fatalf("index of %d bytes came back different", n)
-		}
+		s.wantIndex(t, id, want)
 		if s.Journal.SaveIndexFrom(s.ctx, f, bytes.NewReader(want), int64(n)+1) == nil {
 			t.Fatal("an index that ends early was saved")
 		}
-		if got, err = s.Journal.LoadIndex(s.ctx, id); err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("a failed save changed the index: %v", err)
-		}
+		s.wantIndex(t, id, want) // a failed save changes nothing
 	}
 }

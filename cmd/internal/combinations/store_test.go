@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/storagetest"
 )
 
 // all is a page size that no sequence reaches.
@@ -55,7 +56,7 @@ func (w *world) scanState(b base) {
 	}
 	snapshot, err := store.LoadSnapshot(w.Context(), id)
 	w.scan("the snapshot", snapshot.State, err)
-	index, err := store.LoadIndex(w.Context(), id)
+	index, err := storagetest.ReadIndex(w.Context(), store, id)
 	w.scan("the index", index, err)
 }
 

@@ -271,13 +271,11 @@ type Store interface {
 	// SaveIndex stores the encoded search index under the fence, replacing what
 	// was there; up to hundreds of MB. ErrFenced when the fence is stale.
 	SaveIndex(ctx context.Context, f Fence, data []byte) error
-	// LoadIndex returns the stored search index; ErrNotFound when none.
-	LoadIndex(ctx context.Context, id Identity) ([]byte, error)
 	// SaveIndexFrom is like SaveIndex, but streams size bytes from r.
 	SaveIndexFrom(ctx context.Context, f Fence, r io.Reader, size int64) error
-	// OpenIndex is like LoadIndex, but streams the index with a buffer of a few megabytes. If the
-	// index is damaged or replaced during the read, the reader fails with ErrCorrupt, at the
-	// latest at the end.
+	// OpenIndex streams the stored search index with a buffer of a few megabytes; ErrNotFound when
+	// none. If the index is damaged or replaced during the read, the reader fails with ErrCorrupt,
+	// at the latest at the end.
 	OpenIndex(ctx context.Context, id Identity) (io.ReadCloser, error)
 	// IndexShards lists the values that the shards of the grain's index consist of, by name. Backups omit shards.
 	IndexShards(ctx context.Context, id Identity) ([]string, error)
