@@ -151,22 +151,13 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 	if limit <= 0 {
 		return nil, nil
 	}
-	var out []journal.Checkpoint
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT number, body, key_id, signature FROM audit_checkpoints
 		WHERE tenant = ?1 AND number > ?2 ORDER BY number LIMIT ?3`,
-		[]any{tenant, after, limit}, func(rows *sql.Rows) error {
-			c := journal.Checkpoint{Tenant: tenant}
-			if err := rows.Scan(&c.Number, &c.Body, &c.KeyID, &c.Signature); err != nil {
-				return classify(err)
-			}
-			out = append(out, c)
-			return nil
+		[]any{tenant, after, limit}, func(c *journal.Checkpoint) []any {
+			c.Tenant = tenant
+			return []any{&c.Number, &c.Body, &c.KeyID, &c.Signature}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 // DropStream implements journal.AuditStore.

@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"math"
 	"time"
@@ -18,23 +17,14 @@ const accessColumns = `tenant, stream, seq, time, phase, principal, credential, 
 	request_id, code, reason, duration, count, hash`
 
 func (t auditTables) rows(ctx context.Context, query string, args ...any) ([]journal.Access, error) {
-	var out []journal.Access
-	err := t.read.each(ctx, query, args, func(rows *sql.Rows) error {
-		var a journal.Access
-		var at, took int64
-		err := rows.Scan(&a.Tenant, &a.Stream, &a.Seq, &at, &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method,
-			&a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason, &took, &a.Count, &a.Hash)
-		if err != nil {
-			return classify(err)
-		}
-		a.Time, a.Duration = fromMicros(at), time.Duration(took)*time.Microsecond
-		out = append(out, a)
-		return nil
+	list, err := queryAll(ctx, t.read, query, args, func(a *journal.Access) []any {
+		return []any{&a.Tenant, &a.Stream, &a.Seq, (*microTime)(&a.Time), &a.Phase, &a.Principal, &a.Credential, &a.KeyID, &a.Method,
+			&a.Resource, &a.Remote, &a.RequestID, &a.Code, &a.Reason, (*int64)(&a.Duration), &a.Count, &a.Hash}
 	})
-	if err != nil {
-		return nil, err
+	for i := range list {
+		list[i].Duration *= time.Microsecond
 	}
-	return out, nil
+	return list, err
 }
 
 // RowsByTime implements auditblock.Source.
@@ -75,18 +65,10 @@ func (t auditTables) RowsBySeq(ctx context.Context, tenant, stream string, after
 		WHERE tenant = ?1 AND stream = ?2 AND seq > ?3 AND seq <= ?4 ORDER BY seq LIMIT ?5`, tenant, stream, after, upTo, limit)
 }
 
-func (t auditTables) blocks(ctx context.Context, query string, args ...any) (out []auditblock.Block, err error) {
-	err = t.read.each(ctx, query, args, func(rows *sql.Rows) error {
-		out = append(out, auditblock.Block{})
-		return classify(rows.Scan(out[len(out)-1].Fields()...))
-	})
-	return out, err
-}
-
 // BlocksByTime implements auditblock.Source.
 func (t auditTables) BlocksByTime(ctx context.Context, q auditblock.Query) ([]auditblock.Block, error) {
 	query, args := q.SQL()
-	return t.blocks(ctx, query, args...)
+	return queryAll(ctx, t.read, query, args, (*auditblock.Block).Fields)
 }
 
 const blocksBySeq = `SELECT ` + auditblock.Columns + ` FROM access_blocks
@@ -94,7 +76,7 @@ const blocksBySeq = `SELECT ` + auditblock.Columns + ` FROM access_blocks
 
 // BlocksBySeq implements auditblock.Source.
 func (t auditTables) BlocksBySeq(ctx context.Context, tenant, stream string, after int64, limit int) ([]auditblock.Block, error) {
-	return t.blocks(ctx, blocksBySeq, tenant, stream, after, limit)
+	return queryAll(ctx, t.read, blocksBySeq, []any{tenant, stream, after, limit}, (*auditblock.Block).Fields)
 }
 
 // putBlock replaces the block that ends with the same record, if there is one.

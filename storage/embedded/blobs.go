@@ -323,16 +323,7 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id journal.Identity, after str
 	if err := checkKeys("tenant", id.Tenant); err != nil {
 		return nil, err
 	}
-	var out []string
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT id FROM blobs WHERE tenant = ?1 AND owner_kind = ?2 AND owner_id = ?3 AND id > ?4 ORDER BY id LIMIT ?5`,
-		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(rows *sql.Rows) error {
-			var blob string
-			if err := rows.Scan(&blob); err != nil {
-				return classify(err)
-			}
-			out = append(out, blob)
-			return nil
-		})
-	return out, err
+		[]any{id.Tenant, id.Kind, id.ID, after, limit}, oneColumn[string])
 }

@@ -110,19 +110,10 @@ func (s *Store) AttemptsOf(ctx context.Context, sc journal.Scope) ([]journal.Att
 	if err := checkScope(sc); err != nil {
 		return nil, err
 	}
-	var out []journal.Attempt
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT attempt, document, version FROM attempts WHERE tenant = ?1 AND uid = ?2 ORDER BY attempt`,
-		[]any{sc.Tenant, sc.UID}, func(rows *sql.Rows) error {
-			a := journal.Attempt{Scope: sc}
-			if err := rows.Scan(&a.ID, &a.Document, &a.Version); err != nil {
-				return classify(err)
-			}
-			out = append(out, a)
-			return nil
+		[]any{sc.Tenant, sc.UID}, func(a *journal.Attempt) []any {
+			a.Scope = sc
+			return []any{&a.ID, &a.Document, &a.Version}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }

@@ -34,26 +34,14 @@ func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]
 }
 
 // filesOf reads the files that a query gives of a tenant.
-func (s *Store) filesOf(ctx context.Context, tenant, query string, args ...any) (out []journal.File, err error) {
+func (s *Store) filesOf(ctx context.Context, tenant, query string, args ...any) ([]journal.File, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
-	err = s.read.each(ctx, query, append([]any{tenant}, args...), func(rows *sql.Rows) error { return scanFile(rows, &out) })
-	return out, err
+	return queryAll(ctx, s.read, query, append([]any{tenant}, args...), fileFields)
 }
 
-func scanFile(rows *sql.Rows, out *[]journal.File) error {
-	var f journal.File
-	var expires sql.NullInt64
-	if err := rows.Scan(&f.ID, &expires, &f.Data); err != nil {
-		return classify(err)
-	}
-	if expires.Valid {
-		f.Expires = fromMicros(expires.Int64)
-	}
-	*out = append(*out, f)
-	return nil
-}
+func fileFields(f *journal.File) []any { return []any{&f.ID, (*microTime)(&f.Expires), &f.Data} }
 
 // UseFiles implements journal.FileStore.
 func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string) (out []journal.File, err error) {
@@ -68,7 +56,10 @@ func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string)
 			return err
 		}
 		return t.each(`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`,
-			[]any{kb.Tenant, idList(ids)}, func(rows *sql.Rows) error { return scanFile(rows, &out) })
+			[]any{kb.Tenant, idList(ids)}, func(rows *sql.Rows) error {
+				out = append(out, journal.File{})
+				return rows.Scan(fileFields(&out[len(out)-1])...)
+			})
 	})
 	return out, err
 }

@@ -59,18 +59,16 @@ func (s *Store) Owner(ctx context.Context, id journal.Identity) (journal.Owner, 
 		return journal.Owner{}, err
 	}
 	o := journal.Owner{Fence: journal.Fence{Identity: id}}
-	var since int64
 	err := s.read.row(ctx, `
 		SELECT epoch, activation, node, head, released, since, hash, erased, anchor, former FROM owner
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3`,
-		[]any{id.Tenant, id.Kind, id.ID}, &o.Epoch, &o.Activation, &o.Node, &o.Head, &o.Released, &since, &o.Hash, &o.Erased, &o.Anchor, &o.Former)
+		[]any{id.Tenant, id.Kind, id.ID}, &o.Epoch, &o.Activation, &o.Node, &o.Head, &o.Released, (*microTime)(&o.Since), &o.Hash, &o.Erased, &o.Anchor, &o.Former)
 	if errors.Is(err, sql.ErrNoRows) {
 		return journal.Owner{}, fmt.Errorf("%w: %s was never activated", journal.ErrNotFound, id)
 	}
 	if err != nil {
 		return journal.Owner{}, err
 	}
-	o.Since = fromMicros(since)
 	return o, nil
 }
 
@@ -82,26 +80,14 @@ func (s *Store) Events(ctx context.Context, id journal.Identity, after int64, li
 	if limit <= 0 {
 		return nil, nil
 	}
-	var out []journal.Event
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT seq, time, type, principal, request_id, data, remote, hash FROM events
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3
 		  AND seq > max(?4, (SELECT erased FROM owner WHERE tenant = ?1 AND kind = ?2 AND id = ?3))
 		ORDER BY seq LIMIT ?5`,
-		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(rows *sql.Rows) error {
-			var e journal.Event
-			var at int64
-			if err := rows.Scan(&e.Seq, &at, &e.Type, &e.Principal, &e.RequestID, &e.Data, &e.Remote, &e.Hash); err != nil {
-				return classify(err)
-			}
-			e.Time = fromMicros(at)
-			out = append(out, e)
-			return nil
+		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(e *journal.Event) []any {
+			return []any{&e.Seq, (*microTime)(&e.Time), &e.Type, &e.Principal, &e.RequestID, &e.Data, &e.Remote, &e.Hash}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 // Verify implements journal.Store.
@@ -127,20 +113,19 @@ func (s *Store) FindIdempotency(ctx context.Context, f journal.Fence, key journa
 	}
 	rec := journal.Idempotency{IdempotencyKey: key}
 	var hash sql.NullString
-	var expires sql.NullInt64
 	err := s.read.row(ctx, `
 		SELECT i.request_hash, i.response, i.expires FROM owner o
 		LEFT JOIN idempotency i ON i.tenant = o.tenant AND i.kind = o.kind AND i.id = o.id AND i.erasures = o.erasures
 			AND i.principal = ?6 AND i.method = ?7 AND i.key = ?8 AND i.expires > ?9
 		WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3 AND o.epoch = ?4 AND o.activation = ?5 AND o.released = 0`,
-		fenceArgs(f, key.Principal, key.Method, key.Key, micros(s.now())), &hash, &rec.Response, &expires)
+		fenceArgs(f, key.Principal, key.Method, key.Key, micros(s.now())), &hash, &rec.Response, (*microTime)(&rec.Expires))
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return journal.Idempotency{}, false, fenced(f)
 	case err != nil, !hash.Valid:
 		return journal.Idempotency{}, false, err
 	}
-	rec.RequestHash, rec.Expires = hash.String, fromMicros(expires.Int64)
+	rec.RequestHash = hash.String
 	return rec, true, nil
 }
 
@@ -149,24 +134,12 @@ func (s *Store) DueWakeups(ctx context.Context, now time.Time, limit int) ([]jou
 	if limit <= 0 {
 		return nil, nil
 	}
-	var out []journal.DueWakeup
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT tenant, kind, id, key, due FROM wakeups
 		WHERE due <= ?1 ORDER BY due, tenant, kind, id, key LIMIT ?2`,
-		[]any{micros(now), limit}, func(rows *sql.Rows) error {
-			var d journal.DueWakeup
-			var due int64
-			if err := rows.Scan(&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &due); err != nil {
-				return classify(err)
-			}
-			d.Due = fromMicros(due)
-			out = append(out, d)
-			return nil
+		[]any{micros(now), limit}, func(d *journal.DueWakeup) []any {
+			return []any{&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, (*microTime)(&d.Due)}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 // DeadLetters implements journal.Store.
@@ -175,23 +148,10 @@ func (s *Store) DeadLetters(ctx context.Context, after journal.DeadLetterRow, li
 		return nil, nil
 	}
 	id := after.Identity
-	var out []journal.DeadLetterRow
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT tenant, kind, id, key, name, reason, since FROM dead_letters
 		WHERE (tenant, kind, id, key) > (?1, ?2, ?3, ?4) ORDER BY tenant, kind, id, key LIMIT ?5`,
-		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(rows *sql.Rows) error {
-			var d journal.DeadLetterRow
-			var since int64
-			err := rows.Scan(&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &d.Name, &d.Reason, &since)
-			if err != nil {
-				return classify(err)
-			}
-			d.Since = fromMicros(since)
-			out = append(out, d)
-			return nil
+		[]any{id.Tenant, id.Kind, id.ID, after.Key, limit}, func(d *journal.DeadLetterRow) []any {
+			return []any{&d.Identity.Tenant, &d.Identity.Kind, &d.Identity.ID, &d.Key, &d.Name, &d.Reason, (*microTime)(&d.Since)}
 		})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }

@@ -13,11 +13,8 @@ var _ journal.KeyStore = (*Store)(nil)
 
 const keyColumns = `tenant, version, wrapped, master, key_id, created, rotated`
 
-func scanKeys(scan func(...any) error) (r journal.KeyRecord, err error) {
-	var created, rotated int64
-	err = scan(&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, &created, &rotated)
-	r.Created, r.Rotated = fromMicros(created), fromMicros(rotated)
-	return r, err
+func keyFields(r *journal.KeyRecord) []any {
+	return []any{&r.Tenant, &r.Version, &r.Wrapped, &r.Master, &r.Primary, (*microTime)(&r.Created), (*microTime)(&r.Rotated)}
 }
 
 // Keys implements journal.KeyStore.
@@ -25,9 +22,8 @@ func (s *Store) Keys(ctx context.Context, tenant string) (journal.KeyRecord, err
 	if err := checkKeys("tenant", tenant); err != nil {
 		return journal.KeyRecord{}, err
 	}
-	r, err := scanKeys(func(dest ...any) error {
-		return s.read.row(ctx, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant = ?1`, []any{tenant}, dest...)
-	})
+	var r journal.KeyRecord
+	err := s.read.row(ctx, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant = ?1`, []any{tenant}, keyFields(&r)...)
 	if errors.Is(err, sql.ErrNoRows) {
 		return journal.KeyRecord{}, fmt.Errorf("%w: keys of %s", journal.ErrNotFound, tenant)
 	}
@@ -84,17 +80,12 @@ func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 }
 
 // ListKeys implements journal.KeyStore.
-func (s *Store) ListKeys(ctx context.Context, after string, limit int) (out []journal.KeyRecord, err error) {
+func (s *Store) ListKeys(ctx context.Context, after string, limit int) ([]journal.KeyRecord, error) {
 	if limit <= 0 {
 		return nil, nil
 	}
-	err = s.read.each(ctx, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant > ?1 ORDER BY tenant LIMIT ?2`,
-		[]any{after, limit}, func(rows *sql.Rows) error {
-			r, err := scanKeys(rows.Scan)
-			out = append(out, r)
-			return classify(err)
-		})
-	return out, err
+	return queryAll(ctx, s.read, `SELECT `+keyColumns+` FROM tenant_keys WHERE tenant > ?1 ORDER BY tenant LIMIT ?2`,
+		[]any{after, limit}, keyFields)
 }
 
 // KeyChanges implements journal.KeyStore.

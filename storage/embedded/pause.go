@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"time"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -18,16 +17,12 @@ func (s *Store) Pause(ctx context.Context, reason journal.PauseReason) error {
 }
 
 // Paused implements journal.PauseStore.
-func (s *Store) Paused(ctx context.Context) (journal.Pause, error) {
-	var reason string
-	var since int64
-	switch err := s.read.row(ctx, `SELECT reason, since FROM cluster_pause`, nil, &reason, &since); {
-	case errors.Is(err, sql.ErrNoRows):
+func (s *Store) Paused(ctx context.Context) (p journal.Pause, err error) {
+	err = s.read.row(ctx, `SELECT reason, since FROM cluster_pause`, nil, &p.Reason, (*microTime)(&p.Since))
+	if errors.Is(err, sql.ErrNoRows) {
 		return journal.Pause{}, nil
-	case err != nil:
-		return journal.Pause{}, err
 	}
-	return journal.Pause{Reason: journal.PauseReason(reason), Since: time.UnixMicro(since).UTC()}, nil
+	return p, err
 }
 
 // Resume implements journal.PauseStore.

@@ -15,13 +15,11 @@ func (s *Store) Receipt(ctx context.Context, tenant, name string) (journal.Recei
 		return journal.Receipt{}, err
 	}
 	r := journal.Receipt{Name: name}
-	var at int64
 	err := s.read.row(ctx, `SELECT kb, time, body FROM receipts WHERE tenant = ?1 AND name = ?2 AND cluster = 0`,
-		[]any{tenant, name}, &r.KnowledgeBase, &at, &r.Body)
+		[]any{tenant, name}, &r.KnowledgeBase, (*microTime)(&r.Time), &r.Body)
 	if errors.Is(err, sql.ErrNoRows) {
 		return journal.Receipt{}, fmt.Errorf("%w: receipt", journal.ErrNotFound)
 	}
-	r.Time = fromMicros(at)
 	return r, err
 }
 
@@ -40,22 +38,13 @@ func (s *Store) Receipts(ctx context.Context, q journal.ReceiptQuery) ([]journal
 		from = "(SELECT * FROM receipts WHERE tenant = ?2 AND name >= ?8 AND name < ?8 || '~' LIMIT -1)"
 		args = append(args, q.NamePrefix)
 	}
-	var out []journal.ReceiptRow
-	err := s.read.each(ctx, `
+	return queryAll(ctx, s.read, `
 		SELECT tenant, name, kb, cluster, time, body FROM `+from+`
 		WHERE cluster = ?1 AND (?2 = '' OR tenant = ?2) AND (?3 = '' OR kb = ?3) AND (time, tenant, name) > (?4, ?5, ?6)
 		ORDER BY time, tenant, name LIMIT ?7`,
-		args, func(rows *sql.Rows) error {
-			var r journal.ReceiptRow
-			var at int64
-			if err := rows.Scan(&r.Tenant, &r.Name, &r.KnowledgeBase, &r.Cluster, &at, &r.Body); err != nil {
-				return classify(err)
-			}
-			r.Time = fromMicros(at)
-			out = append(out, r)
-			return nil
+		args, func(r *journal.ReceiptRow) []any {
+			return []any{&r.Tenant, &r.Name, &r.KnowledgeBase, &r.Cluster, (*microTime)(&r.Time), &r.Body}
 		})
-	return out, err
 }
 
 func addReceipts(t *txn, id journal.Identity, b journal.Batch) error {

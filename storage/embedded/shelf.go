@@ -42,16 +42,12 @@ func (s *Store) GetEntry(ctx context.Context, tenant, key string) (value []byte,
 }
 
 // ListEntries implements journal.TTLStore.
-func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) (keys []string, err error) {
+func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]string, error) {
 	if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
 		return nil, err
 	}
-	err = s.read.each(ctx, `SELECT key FROM shelf WHERE tenant = ?1 AND key >= ?2 AND key < ?3 ORDER BY key`,
-		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, func(rows *sql.Rows) error {
-			keys = append(keys, "")
-			return classify(rows.Scan(&keys[len(keys)-1]))
-		})
-	return keys, err
+	return queryAll(ctx, s.read, `SELECT key FROM shelf WHERE tenant = ?1 AND key >= ?2 AND key < ?3 ORDER BY key`,
+		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, oneColumn[string])
 }
 
 // DeleteEntry implements journal.TTLStore.

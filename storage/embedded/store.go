@@ -239,6 +239,19 @@ func micros(t time.Time) int64 { return t.UnixMicro() }
 
 func fromMicros(us int64) time.Time { return time.UnixMicro(us).UTC() }
 
+// microTime scans a time that is stored in microseconds. NULL leaves it as it is.
+type microTime time.Time
+
+// Scan implements sql.Scanner.
+func (t *microTime) Scan(src any) error {
+	if us, ok := src.(int64); ok {
+		*t = microTime(fromMicros(us))
+	} else if src != nil {
+		return fmt.Errorf("a time is stored as %T", src)
+	}
+	return nil
+}
+
 // Shrink empties the caches of pages, which bulk work leaves full, and which Go's
 // collector does not see. The kernel still caches the file.
 func (s *Store) Shrink(ctx context.Context) {

@@ -2,7 +2,6 @@ package embedded
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"strings"
 	"time"
@@ -83,18 +82,7 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) 
 	if tenant != "" {
 		query, args = tenantUsage, append(args, tenant)
 	}
-	var out []journal.DayUsage
-	err := s.read.each(ctx, query, args, func(rows *sql.Rows) error {
-		var u journal.DayUsage
-		dest := []any{&u.Day}
-		for _, v := range tally.Values(&u.Usage) {
-			dest = append(dest, v)
-		}
-		err := rows.Scan(dest...)
-		out = append(out, u)
-		return classify(err)
-	})
-	return out, err
+	return queryAll(ctx, s.read, query, args, tally.Fields)
 }
 
 // EndUsage implements journal.UsageStore.

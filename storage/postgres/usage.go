@@ -163,13 +163,7 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to journal.Day) 
 		return nil, err
 	}
 	scan := func(r pgx.CollectableRow) (u journal.DayUsage, err error) {
-		var day int32
-		dest := []any{&day}
-		for _, v := range tally.Values(&u.Usage) {
-			dest = append(dest, v)
-		}
-		err = r.Scan(dest...)
-		u.Day = journal.Day(day)
+		err = r.Scan(tally.Fields(&u)...)
 		return u, err
 	}
 	if tenant == "" {

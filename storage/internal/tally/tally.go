@@ -23,6 +23,15 @@ func Values(u *journal.Usage) []*int64 {
 		&u.Ratings, &u.RatingSum}
 }
 
+// Fields returns the destinations of a row that has a day and its [Columns].
+func Fields(u *journal.DayUsage) []any {
+	dest := []any{&u.Day}
+	for _, v := range Values(&u.Usage) {
+		dest = append(dest, v)
+	}
+	return dest
+}
+
 // Columns writes each column's name into a format, such as "sum(%[1]s)", with commas between.
 func Columns(format string) string {
 	out := make([]string, len(columns))
