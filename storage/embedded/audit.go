@@ -162,9 +162,7 @@ func (s *Store) Checkpoints(ctx context.Context, tenant string, after int64, lim
 
 // DropStream implements journal.AuditStore.
 func (s *Store) DropStream(ctx context.Context, tenant, stream string, upTo int64) error {
-	return s.write(ctx, "", stepCost, func(t *txn) error {
-		return t.exec(`DELETE FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND stream <> '' AND seq <= ?3`, tenant, stream, upTo)
-	})
+	return s.exec(ctx, "", stepCost, `DELETE FROM audit_streams WHERE tenant = ?1 AND stream = ?2 AND stream <> '' AND seq <= ?3`, tenant, stream, upTo)
 }
 
 // RetireCheckpoints implements journal.AuditStore.
@@ -172,12 +170,8 @@ func (s *Store) RetireCheckpoints(ctx context.Context, tenant string, below int6
 	if limit <= 0 {
 		return false, nil
 	}
-	err = s.write(ctx, "", stepCost, func(t *txn) error {
-		n, err := t.changed(`
+	n, err := s.changed(ctx, "", stepCost, `
 			DELETE FROM audit_checkpoints WHERE tenant = ?1 AND number IN (
 				SELECT number FROM audit_checkpoints WHERE tenant = ?1 AND number < ?2 ORDER BY number LIMIT ?3)`, tenant, below, limit)
-		left = n == int64(limit)
-		return err
-	})
-	return left, err
+	return n == int64(limit), err
 }

@@ -4,13 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/google/uuid"
 
+	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/internal/domain/journal"
 )
 
@@ -72,10 +75,7 @@ func (b *blobFiles) writing(id string) bool {
 func (b *blobFiles) abortAll() {
 	b.mu.Lock()
 	b.closed = true
-	var open []*blobWriter
-	for _, w := range b.writers {
-		open = append(open, w)
-	}
+	open := slices.Collect(maps.Values(b.writers))
 	b.mu.Unlock()
 	for _, w := range open {
 		w.Abort()
@@ -105,7 +105,7 @@ func (b *blobFiles) move(tmp, id string) error {
 	shard := filepath.Dir(final)
 	switch err := os.Mkdir(shard, 0o700); {
 	case err == nil:
-		if err := syncDir(b.blobs); err != nil {
+		if err := atomicfile.SyncDir(b.blobs); err != nil {
 			return err
 		}
 	case !errors.Is(err, fs.ErrExist):
@@ -114,7 +114,7 @@ func (b *blobFiles) move(tmp, id string) error {
 	if err := os.Rename(tmp, final); err != nil {
 		return err
 	}
-	return syncDir(shard)
+	return atomicfile.SyncDir(shard)
 }
 
 func (b *blobFiles) discard(f *os.File) error {
@@ -195,7 +195,7 @@ func removeDurably(path string) error {
 	if err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // each calls visit for every file whose name is a blob id, published or not.
@@ -218,13 +218,4 @@ func (b *blobFiles) each(visit func(id, path string, published bool) error) erro
 		}
 	}
 	return nil
-}
-
-// syncDir makes a rename or a new entry in dir durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

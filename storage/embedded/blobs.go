@@ -162,9 +162,7 @@ func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []b
 		return fileError(err)
 	}
 	created := micros(w.s.now())
-	err := w.s.write(ctx, w.tenant, 256+len(data), func(t *txn) error {
-		return t.exec(insertBlob, w.tenant, w.id, info.Size, info.SHA256, created, data, note)
-	})
+	err := w.s.exec(ctx, w.tenant, 256+len(data), insertBlob, w.tenant, w.id, info.Size, info.SHA256, created, data, note)
 	if err != nil && w.file != nil && !errors.Is(err, journal.ErrInDoubt) {
 		w.s.removeFile(w.tenant, w.id)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"encoding/json"
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/internal/smallblob"
@@ -60,14 +59,13 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journa
 
 // SmallBlobs implements journal.SealedStore.
 func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (out []journal.SmallBlob, err error) {
-	list, err := json.Marshal(ids)
-	if err := cmp.Or(err, checkKeys("tenant", tenant)); err != nil {
+	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
 	err = s.read.few(ctx, `
 		SELECT b.id, b.size, b.sha256, b.data, b.note FROM json_each(?2) j
 		CROSS JOIN blobs b ON b.tenant = ?1 AND b.id = j.value WHERE b.size <= ?3 AND b.data IS NOT NULL`,
-		[]any{tenant, string(list), journal.MaxSmallBlob}, func(rows *sql.Rows) error {
+		[]any{tenant, jsonList(ids), journal.MaxSmallBlob}, func(rows *sql.Rows) error {
 			var b journal.SmallBlob
 			err := rows.Scan(&b.ID, &b.Size, &b.SHA256, &b.Data, &b.Note)
 			out = append(out, b)

@@ -3,8 +3,6 @@ package embedded
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
-	"fmt"
 
 	"granary.dev/granary/internal/domain/journal"
 )
@@ -75,23 +73,17 @@ func (s *Store) hideAttempt(ctx context.Context, sc journal.Scope, attempt strin
 // of the purge. Returns how many of them the caller counts.
 func (s *Store) purgeAttempt(ctx context.Context, sc journal.Scope, attempt string, p purge) (int, error) {
 	removed := 0
-	for more := true; more; {
-		err := s.write(ctx, sc.Tenant, stepCost, func(t *txn) error {
-			rows, counted, err := deleteChunkStep(t, sc, attempt, p)
-			if err != nil {
-				return err
-			}
-			removed += counted
-			if more = rows == deleteRows; more {
-				return nil
-			}
-			return endPurge(t, sc, attempt, p)
-		})
+	err := s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
+		rows, counted, err := deleteChunkStep(t, sc, attempt, p)
 		if err != nil {
-			return removed, err
+			return false, err
 		}
-	}
-	return removed, nil
+		if removed += counted; rows == deleteRows {
+			return true, nil
+		}
+		return false, endPurge(t, sc, attempt, p)
+	})
+	return removed, err
 }
 
 func endPurge(t *txn, sc journal.Scope, attempt string, p purge) error {
@@ -129,11 +121,7 @@ func deleteChunkStep(t *txn, sc journal.Scope, attempt string, p purge) (rows, c
 	if err != nil || len(ids) == 0 {
 		return 0, 0, err
 	}
-	list, err := json.Marshal(ids)
-	if err != nil {
-		return 0, 0, fmt.Errorf("embedded: encode rows: %w", err)
-	}
-	err = t.exec(`DELETE FROM chunks WHERE row IN (SELECT value FROM json_each(?1))`, string(list))
+	err = t.exec(`DELETE FROM chunks WHERE row IN (SELECT value FROM json_each(?1))`, jsonList(ids))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -163,19 +151,16 @@ func (s *Store) DeleteScope(ctx context.Context, sc journal.Scope) (chunks, vect
 	}
 	// Vectors go first: they are the greater part, and no deletion of chunks
 	// then needs to ask which of them are still referred to.
-	for more := true; more; {
-		err := s.write(ctx, sc.Tenant, stepCost, func(t *txn) error {
-			n, err := t.changed(`
+	err = s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
+		n, err := t.changed(`
 				DELETE FROM vectors WHERE row IN (
 					SELECT row FROM `+vectorKeys+` WHERE scope = `+theScope+` LIMIT ?3)`,
-				sc.Tenant, sc.UID, deleteRows)
-			vectors += int(n)
-			more = n == deleteRows
-			return err
-		})
-		if err != nil {
-			return 0, vectors, err
-		}
+			sc.Tenant, sc.UID, deleteRows)
+		vectors += int(n)
+		return n == deleteRows, err
+	})
+	if err != nil {
+		return 0, vectors, err
 	}
 	attempts, err := s.AttemptsOf(ctx, sc)
 	if err != nil {
@@ -203,11 +188,7 @@ func (s *Store) CountAttempts(ctx context.Context, sc journal.Scope, attempts []
 		       (SELECT count(*) FROM ` + vectorKeys + ` WHERE scope = ` + theScope + `)`
 	args := []any{sc.Tenant, sc.UID}
 	if attempts != nil {
-		list, err := json.Marshal(attempts)
-		if err != nil {
-			return 0, 0, fmt.Errorf("embedded: encode attempts: %w", err)
-		}
-		args = append(args, string(list))
+		args = append(args, jsonList(attempts))
 		query = `
 		WITH going AS (SELECT number, gen FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3)))
 		SELECT (SELECT count(*) FROM going a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen),

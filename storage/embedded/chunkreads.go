@@ -3,8 +3,6 @@ package embedded
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
-	"fmt"
 	"strconv"
 
 	"granary.dev/granary/internal/domain/journal"
@@ -67,16 +65,12 @@ func (s *Store) ChunksByRef(ctx context.Context, sc journal.Scope, refs []journa
 	for i, r := range refs {
 		asked[i] = strconv.Itoa(r.Ordinal) + ":" + r.Attempt
 	}
-	list, err := json.Marshal(asked)
-	if err != nil {
-		return nil, fmt.Errorf("embedded: encode references: %w", err)
-	}
-	err = s.read.few(ctx, `
+	err := s.read.few(ctx, `
 		SELECT `+chunkColumns+`, j.key FROM json_each(?3) j
 		CROSS JOIN attempts a ON a.tenant = ?1 AND a.uid = ?2 AND a.attempt = substr(j.value, instr(j.value, ':') + 1)
 		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 			AND c.ordinal = CAST(j.value AS INTEGER)`,
-		[]any{sc.Tenant, sc.UID, string(list)}, func(rows *sql.Rows) error {
+		[]any{sc.Tenant, sc.UID, jsonList(asked)}, func(rows *sql.Rows) error {
 			var at int
 			c, err := scanChunk(rows, &at)
 			out[refs[at]] = c

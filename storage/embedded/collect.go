@@ -15,6 +15,8 @@ const (
 	blobGrace = 24 * time.Hour
 	// collectRows bounds one step of the collection.
 	collectRows = 256
+	// partStep bounds one step that removes parts of indexes.
+	partStep = 4
 )
 
 // collectLoop collects at the start and then at every tick, until ctx ends.
@@ -146,27 +148,21 @@ func (s *Store) collectFiles(ctx context.Context) error {
 }
 
 func (s *Store) collectKeys(ctx context.Context) error {
-	now := micros(s.now())
-	return s.stepwise(ctx, func(t *txn) (int64, error) {
-		return t.changed(`
+	return s.stepwise(ctx, "", collectRows, `
 			DELETE FROM idempotency WHERE (tenant, kind, id, principal, method, key) IN (
 				SELECT tenant, kind, id, principal, method, key FROM idempotency WHERE expires <= ?1 LIMIT ?2)`,
-			now, collectRows)
-	})
+		micros(s.now()))
 }
 
 // finishInterrupted completes what a crash has cut short: erasures, deletions
 // and replacements of attempts, and parts of an index that no row names. It
 // looks only at generations of earlier runs, which nobody writes any more.
 func (s *Store) finishInterrupted(ctx context.Context) error {
-	return errors.Join(s.finishErasures(ctx), s.finishAttempts(ctx), s.stepwise(ctx, func(t *txn) (int64, error) {
-		n, err := t.changed(`
+	return errors.Join(s.finishErasures(ctx), s.finishAttempts(ctx), s.stepwise(ctx, "", partStep, `
 			DELETE FROM index_parts WHERE rowid IN (
 				SELECT p.rowid FROM index_parts p
 				LEFT JOIN indexes i ON i.tenant = p.tenant AND i.kind = p.kind AND i.id = p.id AND i.gen = p.gen
-				WHERE i.gen IS NULL AND p.gen <= ?1 LIMIT 4)`, s.bootGen)
-		return n * collectRows / 4, err
-	}))
+				WHERE i.gen IS NULL AND p.gen <= ?1 LIMIT ?2)`, s.bootGen))
 }
 
 func (s *Store) finishErasures(ctx context.Context) error {
@@ -203,11 +199,11 @@ func (s *Store) finishAttempts(ctx context.Context) error {
 	return nil
 }
 
-// stepwise repeats a bounded step until it removes less than its bound.
-func (s *Store) stepwise(ctx context.Context, step func(*txn) (int64, error)) error {
-	for n := int64(collectRows); n >= collectRows; {
-		err := s.write(ctx, "", stepCost, func(t *txn) (err error) {
-			n, err = step(t)
+// inSteps repeats a bounded step, each time in a write of its own, while it reports that there is more.
+func (s *Store) inSteps(ctx context.Context, tenant string, step func(*txn) (more bool, err error)) error {
+	for more := true; more; {
+		err := s.write(ctx, tenant, stepCost, func(t *txn) (err error) {
+			more, err = step(t)
 			return err
 		})
 		if err != nil {
@@ -215,4 +211,13 @@ func (s *Store) stepwise(ctx context.Context, step func(*txn) (int64, error)) er
 		}
 	}
 	return nil
+}
+
+// stepwise repeats a statement until it removes fewer rows than its bound, which is its last parameter.
+func (s *Store) stepwise(ctx context.Context, tenant string, bound int64, query string, args ...any) error {
+	args = append(args, bound)
+	return s.inSteps(ctx, tenant, func(t *txn) (bool, error) {
+		n, err := t.changed(query, args...)
+		return n >= bound, err
+	})
 }

@@ -62,11 +62,9 @@ func (s *Store) EndTenant(ctx context.Context, f journal.Fence) error {
 		return err
 	}
 	return s.write(ctx, f.Identity.Tenant, stepCost, func(t *txn) error {
-		id := f.Identity
 		n, err := t.changed(`
 			UPDATE owner SET former = head WHERE tenant = ?1 AND EXISTS (SELECT 1 FROM owner o
-				WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3 AND o.epoch = ?4 AND o.activation = ?5 AND o.released = 0)`,
-			id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation)
+				WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3 AND o.epoch = ?4 AND o.activation = ?5 AND o.released = 0)`, fenceArgs(f)...)
 		if err == nil && n == 0 {
 			err = fenced(f)
 		}
@@ -78,8 +76,7 @@ func markErased(t *txn, f journal.Fence) error {
 	id := f.Identity
 	n, err := t.changed(`
 		UPDATE owner SET erased = head, anchor = hash, erasures = erasures + 1, purging = 1
-		WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5 AND released = 0`,
-		id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation)
+		WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5 AND released = 0`, fenceArgs(f)...)
 	if err != nil {
 		return err
 	}
@@ -112,17 +109,7 @@ func (s *Store) purgeGrain(ctx context.Context, id journal.Identity, below int64
 	if err := s.purgeParts(ctx, id, 0, below); err != nil {
 		return err
 	}
-	for more := true; more; {
-		err := s.write(ctx, id.Tenant, stepCost, func(t *txn) error {
-			left, err := purgeStep(t, id)
-			more = left
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.inSteps(ctx, id.Tenant, func(t *txn) (bool, error) { return purgeStep(t, id) })
 }
 
 func purgeStep(t *txn, id journal.Identity) (more bool, err error) {

@@ -11,12 +11,12 @@ import (
 
 // Files implements journal.FileStore.
 func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]journal.File, error) {
-	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`, idList(ids))
+	return s.filesOf(ctx, tenant, `SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`, jsonList(ids))
 }
 
-// idList is a list as json_each reads it.
-func idList(ids []string) string {
-	text, _ := json.Marshal(ids) // of texts: never fails
+// jsonList is a list as json_each reads it.
+func jsonList[T string | int64](list []T) string {
+	text, _ := json.Marshal(list) // of texts or numbers: never fails
 	return string(text)
 }
 
@@ -51,12 +51,12 @@ func (s *Store) UseFiles(ctx context.Context, kb journal.Identity, ids []string)
 	err = s.write(ctx, kb.Tenant, 128*len(ids), func(t *txn) error {
 		out = nil
 		err := t.exec(`INSERT INTO file_uses (tenant, file, kb) SELECT tenant, id, ?3 FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))
-			ON CONFLICT DO NOTHING`, kb.Tenant, idList(ids), kb.ID)
+			ON CONFLICT DO NOTHING`, kb.Tenant, jsonList(ids), kb.ID)
 		if err != nil {
 			return err
 		}
 		return t.each(`SELECT id, expires, data FROM files WHERE tenant = ?1 AND id IN (SELECT value FROM json_each(?2))`,
-			[]any{kb.Tenant, idList(ids)}, func(rows *sql.Rows) error {
+			[]any{kb.Tenant, jsonList(ids)}, func(rows *sql.Rows) error {
 				out = append(out, journal.File{})
 				return rows.Scan(fileFields(&out[len(out)-1])...)
 			})
@@ -78,9 +78,7 @@ func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	if err := checkKeys("tenant", tenant, "file", file); err != nil {
 		return err
 	}
-	return s.write(ctx, tenant, 256, func(t *txn) error {
-		return t.exec(`DELETE FROM file_uses WHERE tenant = ?1 AND file = ?2`, tenant, file)
-	})
+	return s.exec(ctx, tenant, 256, `DELETE FROM file_uses WHERE tenant = ?1 AND file = ?2`, tenant, file)
 }
 
 func moveFiles(t *txn, id journal.Identity, b journal.Batch) error {

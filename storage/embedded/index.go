@@ -144,25 +144,14 @@ func (s *Store) purgeLogged(ctx context.Context, id journal.Identity, from, belo
 // purgeParts removes the grain's index parts of the generations from … below
 // that the index row does not name, a few megabytes at a time.
 func (s *Store) purgeParts(ctx context.Context, id journal.Identity, from, below int64) error {
-	const step = 4
-	for more := true; more; {
-		err := s.write(ctx, id.Tenant, stepCost, func(t *txn) error {
-			n, err := t.changed(`
+	return s.stepwise(ctx, id.Tenant, partStep, `
 				DELETE FROM index_parts WHERE rowid IN (
 					SELECT p.rowid FROM index_parts p
 					WHERE p.tenant = ?1 AND p.kind = ?2 AND p.id = ?3 AND p.gen >= ?4 AND p.gen < ?5
 					  AND NOT EXISTS (SELECT 1 FROM indexes i WHERE i.tenant = ?1 AND i.kind = ?2
 					                  AND i.id = ?3 AND i.gen = p.gen)
 					LIMIT ?6)`,
-				id.Tenant, id.Kind, id.ID, from, below, step)
-			more = n == step
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+		id.Tenant, id.Kind, id.ID, from, below)
 }
 
 // readIndexRow appends the inline data to buffer.

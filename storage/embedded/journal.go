@@ -45,12 +45,9 @@ func (s *Store) Release(ctx context.Context, f journal.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
-	return s.write(ctx, f.Identity.Tenant, 128, func(t *txn) error {
-		return t.exec(`
+	return s.exec(ctx, f.Identity.Tenant, 128, `
 			UPDATE owner SET released = 1
-			WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5`,
-			f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, f.Epoch, f.Activation)
-	})
+			WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5`, fenceArgs(f)...)
 }
 
 // Owner implements journal.Store.

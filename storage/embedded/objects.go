@@ -15,20 +15,10 @@ var _ journal.ObjectStore = (*Store)(nil)
 
 // In SQL, an object's states are 0 (uploading), 1 (live) and 2 (deleted).
 
-// exec runs one statement in a write of its own, and returns the number of rows that it changed.
-func (s *Store) exec(ctx context.Context, tenant, query string, args ...any) (rows int64, err error) {
-	err = s.write(ctx, tenant, 256, func(t *txn) (err error) {
-		rows, err = t.changed(query, args...)
-		return err
-	})
-	return rows, err
-}
-
 // BeginObject implements journal.ObjectStore.
 func (s *Store) BeginObject(ctx context.Context, o journal.Object) error {
-	_, err := s.exec(ctx, o.Tenant, `INSERT INTO objects (tenant, blob, id, namespace, changed) VALUES (?1, ?2, ?3, ?4, ?5)`,
+	return s.exec(ctx, o.Tenant, 256, `INSERT INTO objects (tenant, blob, id, namespace, changed) VALUES (?1, ?2, ?3, ?4, ?5)`,
 		o.Tenant, o.Blob, o.ID, o.Namespace, micros(s.now()))
-	return err
 }
 
 func makeObjectLive(t *txn, o journal.Object, now int64) (bool, error) {
@@ -61,8 +51,7 @@ func (s *Store) HasObject(ctx context.Context, o journal.Object) (found bool, er
 
 // AbandonObject implements journal.ObjectStore.
 func (s *Store) AbandonObject(ctx context.Context, o journal.Object) error {
-	_, err := s.exec(ctx, o.Tenant, `UPDATE objects SET state = 2, changed = 0 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`, o.Tenant, o.Blob, o.ID)
-	return err
+	return s.exec(ctx, o.Tenant, 256, `UPDATE objects SET state = 2, changed = 0 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`, o.Tenant, o.Blob, o.ID)
 }
 
 // SwapBlob implements journal.ObjectStore. The caller must not rewrite the same blob concurrently.

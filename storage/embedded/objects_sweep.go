@@ -49,8 +49,7 @@ func (s *Store) ForgetObjects(ctx context.Context, list []journal.Object) error 
 
 // AbandonUploads implements journal.ObjectStore.
 func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
-	_, err := s.exec(ctx, "", `UPDATE objects SET state = 2, changed = 0 WHERE namespace = ?1 AND state = 0 AND changed <= ?2`, namespace, micros(s.now().Add(-age)))
-	return err
+	return s.exec(ctx, "", 256, `UPDATE objects SET state = 2, changed = 0 WHERE namespace = ?1 AND state = 0 AND changed <= ?2`, namespace, micros(s.now().Add(-age)))
 }
 
 // RecordOrphans implements journal.ObjectStore.
@@ -105,8 +104,7 @@ func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int6
 
 // AddNamespace implements journal.ObjectStore.
 func (s *Store) AddNamespace(ctx context.Context, id string) error {
-	_, err := s.exec(ctx, "", `INSERT INTO object_namespaces (id, owner, listed) VALUES (?1, ?1, ?2) ON CONFLICT DO NOTHING`, id, micros(s.now()))
-	return err
+	return s.exec(ctx, "", 256, `INSERT INTO object_namespaces (id, owner, listed) VALUES (?1, ?1, ?2) ON CONFLICT DO NOTHING`, id, micros(s.now()))
 }
 
 // Namespaces implements journal.ObjectStore.
@@ -117,13 +115,12 @@ func (s *Store) Namespaces(ctx context.Context) (list []journal.Namespace, err e
 
 // AdoptNamespaces implements journal.ObjectStore.
 func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
-	_, err := s.exec(ctx, "", `UPDATE object_namespaces SET owner = ?1`, owner)
-	return err
+	return s.exec(ctx, "", 256, `UPDATE object_namespaces SET owner = ?1`, owner)
 }
 
 // ClaimListing implements journal.ObjectStore.
 func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
 	now := s.now()
-	rows, err := s.exec(ctx, "", `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`, namespace, micros(now), micros(now.Add(-interval)))
+	rows, err := s.changed(ctx, "", 256, `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`, namespace, micros(now), micros(now.Add(-interval)))
 	return rows > 0, err
 }

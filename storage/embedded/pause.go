@@ -10,10 +10,7 @@ import (
 
 // Pause implements journal.PauseStore.
 func (s *Store) Pause(ctx context.Context, reason journal.PauseReason) error {
-	since := micros(s.now())
-	return s.write(ctx, journal.StoreKeys, 256, func(t *txn) error {
-		return t.exec(`INSERT OR REPLACE INTO cluster_pause (one, reason, since) VALUES (1, ?1, ?2)`, string(reason), since)
-	})
+	return s.exec(ctx, journal.StoreKeys, 256, `INSERT OR REPLACE INTO cluster_pause (one, reason, since) VALUES (1, ?1, ?2)`, string(reason), micros(s.now()))
 }
 
 // Paused implements journal.PauseStore.
@@ -27,10 +24,6 @@ func (s *Store) Paused(ctx context.Context) (p journal.Pause, err error) {
 
 // Resume implements journal.PauseStore.
 func (s *Store) Resume(ctx context.Context) (bool, error) {
-	var deleted int64
-	err := s.write(ctx, journal.StoreKeys, 256, func(t *txn) (err error) {
-		deleted, err = t.changed(`DELETE FROM cluster_pause`)
-		return err
-	})
+	deleted, err := s.changed(ctx, journal.StoreKeys, 256, `DELETE FROM cluster_pause`)
 	return err == nil && deleted > 0, err
 }

@@ -135,12 +135,8 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.
 	}
 	query := "UPDATE " + kind + " SET " + t.put + " WHERE " + where
 	args = append(append(args, row.Data), anys(row.Key)...)
-	err = s.write(ctx, tenant, 256+len(data), func(tx *txn) error {
-		n, err := tx.changed(query, args...)
-		done = n == 1
-		return err
-	})
-	return done, err
+	n, err := s.changed(ctx, tenant, 256+len(data), query, args...)
+	return n == 1, err
 }
 
 // SealedBlobs implements journal.ResealStore.

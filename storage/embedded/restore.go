@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/storage/backup"
 )
@@ -70,7 +71,7 @@ func Restore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 		if err != nil && !Exists(dir) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, "blobs")))
 		}
-		err = errors.Join(err, os.RemoveAll(staging), unlockFolder(lock), syncDir(dir))
+		err = errors.Join(err, os.RemoveAll(staging), unlockFolder(lock), atomicfile.SyncDir(dir))
 	}()
 	if err := CheckEmpty(dir); err != nil { // another restore may have finished before the lock was taken
 		return err
@@ -84,7 +85,7 @@ func Restore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 		return err
 	}
 	for _, name := range []string{"blobs", databaseFile} {
-		if err := errors.Join(os.Rename(filepath.Join(staging, name), filepath.Join(dir, name)), syncDir(dir)); err != nil {
+		if err := errors.Join(os.Rename(filepath.Join(staging, name), filepath.Join(dir, name)), atomicfile.SyncDir(dir)); err != nil {
 			return err
 		}
 	}
@@ -136,5 +137,5 @@ func buildStore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 	if err := tx.Commit(); err != nil {
 		return classify(err)
 	}
-	return syncDir(path)
+	return atomicfile.SyncDir(path)
 }

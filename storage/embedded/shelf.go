@@ -20,12 +20,10 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 		return fmt.Errorf("embedded: invalid TTL %s", ttl)
 	}
 	expires := micros(s.now().Add(ttl))
-	return s.write(ctx, tenant, 256+len(value), func(t *txn) error {
-		return t.exec(`
+	return s.exec(ctx, tenant, 256+len(value), `
 			INSERT INTO shelf (tenant, key, expires, value) VALUES (?1, ?2, ?3, ?4)
 			ON CONFLICT (tenant, key) DO UPDATE SET expires = excluded.expires, value = excluded.value`,
-			tenant, key, expires, blob(value))
-	})
+		tenant, key, expires, blob(value))
 }
 
 // GetEntry implements journal.TTLStore.
@@ -55,9 +53,7 @@ func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err
 	}
-	return s.write(ctx, tenant, 256, func(t *txn) error {
-		return t.exec(`DELETE FROM shelf WHERE tenant = ?1 AND key = ?2`, tenant, key)
-	})
+	return s.exec(ctx, tenant, 256, `DELETE FROM shelf WHERE tenant = ?1 AND key = ?2`, tenant, key)
 }
 
 // ClearEntries implements journal.TTLStore.
@@ -65,15 +61,10 @@ func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	return s.stepwise(ctx, func(t *txn) (int64, error) {
-		return t.changed(`DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE tenant = ?1 LIMIT ?2)`, tenant, collectRows)
-	})
+	return s.stepwise(ctx, "", collectRows, `DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE tenant = ?1 LIMIT ?2)`, tenant)
 }
 
 // collectShelf removes what is past its time.
 func (s *Store) collectShelf(ctx context.Context) error {
-	now := micros(s.now())
-	return s.stepwise(ctx, func(t *txn) (int64, error) {
-		return t.changed(`DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE expires <= ?1 LIMIT ?2)`, now, collectRows)
-	})
+	return s.stepwise(ctx, "", collectRows, `DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE expires <= ?1 LIMIT ?2)`, micros(s.now()))
 }

@@ -23,8 +23,7 @@ func holder(t *txn, f journal.Fence) (ownerRow, error) {
 	found, err := t.row(`
 		SELECT head, erased, erasures FROM owner
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5 AND released = 0`,
-		[]any{f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, f.Epoch, f.Activation},
-		&o.head, &o.erased, &o.erasures)
+		fenceArgs(f), &o.head, &o.erased, &o.erasures)
 	if err == nil && !found {
 		err = fenced(f)
 	}

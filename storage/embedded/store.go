@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,10 +73,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("embedded: a data directory is required")
 	}
-	s := &Store{dir: cfg.Dir, log: cfg.Logger, now: cfg.Clock, collected: make(chan struct{}), watched: make(chan struct{})}
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
+	s := &Store{dir: cfg.Dir, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), now: cfg.Clock,
+		collected: make(chan struct{}), watched: make(chan struct{})}
 	if s.now == nil {
 		s.now = time.Now
 	}
@@ -210,6 +209,20 @@ func (s *Store) write(ctx context.Context, tenant string, cost int, run func(*tx
 	return s.writer.submit(ctx, tenant, cost, run)
 }
 
+// changed runs one statement in a write of its own, and returns the number of rows that it changed.
+func (s *Store) changed(ctx context.Context, tenant string, cost int, query string, args ...any) (rows int64, err error) {
+	err = s.write(ctx, tenant, cost, func(t *txn) (err error) {
+		rows, err = t.changed(query, args...)
+		return err
+	})
+	return rows, err
+}
+
+// exec is changed for a caller that does not count rows.
+func (s *Store) exec(ctx context.Context, tenant string, cost int, query string, args ...any) error {
+	return s.write(ctx, tenant, cost, func(t *txn) error { return t.exec(query, args...) })
+}
+
 // privateDir makes a folder that only our user can enter, or closes an existing one to others.
 func privateDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -257,7 +270,7 @@ func (t *microTime) Scan(src any) error {
 func (s *Store) Shrink(ctx context.Context) {
 	s.read.db.SetMaxIdleConns(0)
 	s.read.db.SetMaxIdleConns(readers)
-	if err := s.write(ctx, "", 256, func(t *txn) error { return t.exec(`PRAGMA shrink_memory`) }); err != nil && ctx.Err() == nil {
+	if err := s.exec(ctx, "", 256, `PRAGMA shrink_memory`); err != nil && ctx.Err() == nil {
 		s.log.Warn("failed to clear the page cache", "err", err)
 	}
 }

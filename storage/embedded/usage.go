@@ -117,12 +117,10 @@ func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 	if s.writer.reserve.scarce.Load() {
 		return journal.ErrFull // the rest is for deletions
 	}
-	return s.write(ctx, "", 256+len(l.Up), func(t *txn) error {
-		return t.exec(`
+	return s.exec(ctx, "", 256+len(l.Up), `
 			INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES (?1, ?2, ?3, ?4, ?5)
 			ON CONFLICT (day, life) DO UPDATE SET up = excluded.up, searches = excluded.searches, relevance = excluded.relevance`,
-			int64(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
-	})
+		int64(l.Day), l.Life, blob(l.Up), l.Searches, l.Relevance)
 }
 
 // Lives implements journal.UsageStore.
@@ -139,7 +137,5 @@ func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal
 // collectUsers forgets who called when it does not count any more.
 func (s *Store) collectUsers(ctx context.Context) error {
 	before := int64(journal.DayOf(s.now())) - tally.Kept
-	return s.stepwise(ctx, func(t *txn) (int64, error) {
-		return t.changed(`DELETE FROM usage_users WHERE (tenant, who) IN (SELECT tenant, who FROM usage_users WHERE last < ?1 LIMIT ?2)`, before, collectRows)
-	})
+	return s.stepwise(ctx, "", collectRows, `DELETE FROM usage_users WHERE (tenant, who) IN (SELECT tenant, who FROM usage_users WHERE last < ?1 LIMIT ?2)`, before)
 }

@@ -3,7 +3,6 @@ package embedded
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -81,12 +80,8 @@ func storedHashes(t *txn, sc journal.Scope, model string, rows []vectorRow) (map
 	for i, r := range rows {
 		hashes[i] = r.hash
 	}
-	list, err := json.Marshal(hashes)
-	if err != nil {
-		return nil, fmt.Errorf("embedded: encode hashes: %w", err)
-	}
 	stored := make(map[string]bool, len(rows))
-	return stored, t.each(`SELECT j.value FROM `+keysOfHashes(), []any{sc.Tenant, sc.UID, string(list), model}, func(r *sql.Rows) error {
+	return stored, t.each(`SELECT j.value FROM `+keysOfHashes(), []any{sc.Tenant, sc.UID, jsonList(hashes), model}, func(r *sql.Rows) error {
 		var hash string
 		err := r.Scan(&hash)
 		stored[hash] = true
@@ -110,12 +105,8 @@ func (s *Store) VectorsByHash(ctx context.Context, sc journal.Scope, model strin
 	if len(hashes) == 0 {
 		return out, nil
 	}
-	list, err := json.Marshal(hashes)
-	if err != nil {
-		return nil, fmt.Errorf("embedded: encode hashes: %w", err)
-	}
-	err = s.read.few(ctx, `SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
-		[]any{sc.Tenant, sc.UID, string(list), model}, func(rows *sql.Rows) error {
+	err := s.read.few(ctx, `SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
+		[]any{sc.Tenant, sc.UID, jsonList(hashes), model}, func(rows *sql.Rows) error {
 			var v journal.Vectors
 			var data sql.RawBytes
 			if err := rows.Scan(&v.Hash, &v.Space, &data); err != nil {
@@ -159,32 +150,22 @@ func (s *Store) DeleteVectors(ctx context.Context, f journal.Fence, sc journal.S
 		return 0, err
 	}
 	removed, last := 0, any("") // texts come before bytes
-	for more := true; more; {
-		err := s.write(ctx, sc.Tenant, stepCost, func(t *txn) error {
-			if err := checkFence(t, f); err != nil {
-				return err
-			}
-			var rows []int64
-			err := t.each(vectorKeysAfter, []any{sc.Tenant, sc.UID, last, model, deleteRows}, func(r *sql.Rows) error {
-				var row int64
-				err := r.Scan(&row, &last)
-				rows = append(rows, row)
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			removed += len(rows)
-			more = len(rows) == deleteRows
-			list, err := json.Marshal(rows)
-			if err != nil || len(rows) == 0 {
-				return err
-			}
-			return t.exec(`DELETE FROM vectors WHERE row IN (SELECT value FROM json_each(?1))`, string(list))
-		})
-		if err != nil {
-			return removed, err
+	err := s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
+		if err := checkFence(t, f); err != nil {
+			return false, err
 		}
-	}
-	return removed, nil
+		var rows []int64
+		err := t.each(vectorKeysAfter, []any{sc.Tenant, sc.UID, last, model, deleteRows}, func(r *sql.Rows) error {
+			var row int64
+			err := r.Scan(&row, &last)
+			rows = append(rows, row)
+			return err
+		})
+		if err != nil || len(rows) == 0 {
+			return false, err
+		}
+		removed += len(rows)
+		return len(rows) == deleteRows, t.exec(`DELETE FROM vectors WHERE row IN (SELECT value FROM json_each(?1))`, jsonList(rows))
+	})
+	return removed, err
 }
