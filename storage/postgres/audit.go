@@ -158,11 +158,7 @@ func (s *Store) Streams(ctx context.Context, tenant, after string, limit int) ([
 	}
 	return collect(ctx, s.audited(tenant), `
 		SELECT stream, seq, hash, compacted FROM audit_streams WHERE tenant = $1 AND stream > $2 ORDER BY stream LIMIT $3`,
-		[]any{tenant, after, limit}, func(r pgx.CollectableRow) (journal.StreamHead, error) {
-			var h journal.StreamHead
-			err := r.Scan(&h.Stream, &h.Seq, &h.Hash, &h.Compacted)
-			return h, err
-		})
+		[]any{tenant, after, limit}, pgx.RowToStructByPos[journal.StreamHead])
 }
 
 // AuditTenants implements journal.AuditStore.

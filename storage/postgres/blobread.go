@@ -87,13 +87,9 @@ type blobReader struct {
 }
 
 func (r *blobReader) lease(ctx context.Context, query string) (leased bool, err error) {
-	err = r.s.bulk.of(r.tenant).write(ctx, func(ctx context.Context, q querier) error {
-		tag, err := q.Exec(ctx, query, r.tenant, r.info.ID)
-		leased = tag.RowsAffected() == 1
-		return err
-	})
+	rows, err := execOn(ctx, r.s.bulk.of(r.tenant), query, r.tenant, r.info.ID)
 	r.renew = time.Now().Add(renewRead)
-	return leased, err
+	return rows == 1, err
 }
 
 // Read implements io.Reader.

@@ -120,13 +120,10 @@ func (w *blobWriter) flush() error {
 			           VALUES ($1, $2, false, 0, '', 0) RETURNING tenant, id)
 			INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, $3::bigint, $4::bytea FROM b`
 	}
-	err := w.s.bulk.of(w.tenant).write(w.ctx, func(ctx context.Context, q querier) error {
-		tag, err := q.Exec(ctx, query, w.tenant, w.id, w.parts, w.part)
-		if err == nil && tag.RowsAffected() != 1 {
-			err = w.collected()
-		}
-		return err
-	})
+	rows, err := execOn(w.ctx, w.s.bulk.of(w.tenant), query, w.tenant, w.id, w.parts, w.part)
+	if err == nil && rows != 1 {
+		err = errBlobCollected
+	}
 	if err != nil {
 		return fmt.Errorf("%w: part of a blob: %w", journal.ErrUnavailable, err)
 	}
@@ -135,9 +132,7 @@ func (w *blobWriter) flush() error {
 	return nil
 }
 
-func (w *blobWriter) collected() error {
-	return fmt.Errorf("%w: the blob took too long to write and was garbage collected", journal.ErrUnavailable)
-}
+var errBlobCollected = fmt.Errorf("%w: the blob took too long to write and was garbage collected", journal.ErrUnavailable)
 
 // Commit implements journal.BlobWriter.
 func (w *blobWriter) Commit(ctx context.Context) (journal.BlobInfo, error) {
@@ -176,15 +171,12 @@ func (w *blobWriter) commit(ctx context.Context, info journal.BlobInfo, note []b
 		head = `INSERT INTO blobs (tenant, id, ready, size, sha256, note, parts)
 			VALUES ($1, $2, true, $5::bigint, $6::text, $7::bytea, $3::bigint + 1) RETURNING tenant, id`
 	}
-	err := w.s.bulk.of(w.tenant).write(ctx, func(ctx context.Context, q querier) error {
-		tag, err := q.Exec(ctx, `WITH b AS (`+head+`)
+	rows, err := execOn(ctx, w.s.bulk.of(w.tenant), `WITH b AS (`+head+`)
 			INSERT INTO blob_parts (tenant, id, part, data) SELECT tenant, id, $3::bigint, $4::bytea FROM b`,
-			w.tenant, w.id, w.parts, blob(w.part), info.Size, info.SHA256, note)
-		if err == nil && tag.RowsAffected() != 1 {
-			err = w.collected()
-		}
-		return err
-	})
+		w.tenant, w.id, w.parts, blob(w.part), info.Size, info.SHA256, note)
+	if err == nil && rows != 1 {
+		err = errBlobCollected
+	}
 	w.part = nil
 	if err != nil && !errors.Is(err, journal.ErrInDoubt) {
 		w.discard()
@@ -259,10 +251,7 @@ func (s *Store) purgeBlob(ctx context.Context, tenant, id string) error {
 		DELETE FROM blob_parts WHERE tenant = $1 AND id = $2 AND part < (
 			SELECT part + $3 FROM blob_parts WHERE tenant = $1 AND id = $2 ORDER BY part LIMIT 1)`, tenant, id)
 	if err == nil {
-		err = s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-			_, err := q.Exec(ctx, `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`, tenant, id)
-			return err
-		})
+		err = execute(ctx, s.bulk.of(tenant), `DELETE FROM blobs WHERE tenant = $1 AND id = $2 AND deleted IS TRUE`, tenant, id)
 	}
 	if sqlState(err) == codeForeignKey {
 		return nil

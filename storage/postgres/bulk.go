@@ -26,18 +26,15 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []journa
 		return err
 	}
 	for part := range slices.Chunk(blobs, partRows) {
-		err := s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-			_, err := q.Exec(ctx, `WITH b AS (
+		err := execute(ctx, s.bulk.of(tenant), `WITH b AS (
 				INSERT INTO blobs (tenant, ready, parts, id, size, sha256, note)
 				SELECT $1, true, 1, b.* FROM unnest($2::text[], $3::bigint[], $4::text[], $5::bytea[]) AS b)
 				INSERT INTO blob_parts (tenant, part, id, data) SELECT $1, 0, p.* FROM unnest($2::text[], $6::bytea[]) AS p`, tenant,
-				column(part, func(b *journal.SmallBlob) string { return b.ID }),
-				column(part, func(b *journal.SmallBlob) int64 { return b.Size }),
-				column(part, func(b *journal.SmallBlob) string { return b.SHA256 }),
-				column(part, func(b *journal.SmallBlob) []byte { return b.Note }),
-				column(part, func(b *journal.SmallBlob) []byte { return blob(b.Data) }))
-			return err
-		})
+			column(part, func(b *journal.SmallBlob) string { return b.ID }),
+			column(part, func(b *journal.SmallBlob) int64 { return b.Size }),
+			column(part, func(b *journal.SmallBlob) string { return b.SHA256 }),
+			column(part, func(b *journal.SmallBlob) []byte { return b.Note }),
+			column(part, func(b *journal.SmallBlob) []byte { return blob(b.Data) }))
 		if err != nil {
 			return err
 		}
@@ -78,13 +75,10 @@ func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Sco
 		column(attempts, func(a *journal.AttemptChunks) string { return a.ID }),
 		column(attempts, func(a *journal.AttemptChunks) string { return a.Document }),
 		column(attempts, func(a *journal.AttemptChunks) int64 { return a.Version }), owners)
-	return s.bulk.of(sc.Tenant).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `WITH guard AS MATERIALIZED (SELECT `+guard+`), a AS (
+	return execute(ctx, s.bulk.of(sc.Tenant), `WITH guard AS MATERIALIZED (SELECT `+guard+`), a AS (
 			INSERT INTO attempts (tenant, uid, attempt, document, version)
 			SELECT $3, $8, a.* FROM guard, unnest($9::text[], $10::text[], $11::bigint[]) AS a)
 			INSERT INTO chunks (tenant, uid, attempt, ordinal, hash, model, start_at, end_at, page, kind, language, headings, text, layout)
 			SELECT $3, $8, c.* FROM guard, unnest($12::text[], $13::bigint[], $14::text[], $15::text[], $16::bigint[], $17::bigint[], $18::bigint[],
 				$19::smallint[], $20::text[], $21::text[], $22::bytea[], $23::text[]) AS c`, append(args, chunkColumnsOf(rows)...)...)
-		return err
-	})
 }

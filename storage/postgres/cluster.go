@@ -102,31 +102,19 @@ func swapOn(ctx context.Context, q querier, next protocol.View, c viewColumns, b
 
 // View reads the view as it is now; the zero view when there is none.
 func (s *Store) View(ctx context.Context) (protocol.View, error) {
-	var view *protocol.View
-	err := s.leases.read(ctx, func(ctx context.Context, q querier) (err error) {
-		view, err = viewOn(ctx, q)
-		return err
-	})
-	if err != nil {
-		return protocol.View{}, err
-	}
-	return *view, nil
-}
-
-func viewOn(ctx context.Context, q querier) (*protocol.View, error) {
 	var version int64
 	var body []byte
 	var fingerprint *string
 	var committed *time.Time
-	err := q.QueryRow(ctx, `SELECT version, body, fingerprint, committed_at FROM cluster_view`).
-		Scan(&version, &body, &fingerprint, &committed)
-	if isNoRows(err) {
-		return &protocol.View{}, nil
+	err := rowOf(ctx, s.leases, `SELECT version, body, fingerprint, committed_at FROM cluster_view`, nil, &version, &body, &fingerprint, &committed)
+	if err != nil && !isNoRows(err) {
+		return protocol.View{}, err
 	}
+	view, err := decodeView(version, body, fingerprint, committed)
 	if err != nil {
-		return nil, err
+		return protocol.View{}, err
 	}
-	return decodeView(version, body, fingerprint, committed)
+	return *view, nil
 }
 
 // Secret gives the value kept under a name for all nodes. Where there is none
@@ -146,10 +134,7 @@ func (s *Store) Secret(ctx context.Context, name string, made func() ([]byte, er
 	if err != nil {
 		return nil, fmt.Errorf("postgres: create secret %s: %w", name, err)
 	}
-	err = s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
-		_, err := q.Exec(ctx, `INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
-		return err
-	})
+	err = execute(ctx, s.across(forSecrets), `INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
 	if err != nil && !errors.Is(err, journal.ErrInDoubt) { // in doubt: the row tells
 		return nil, err
 	}

@@ -27,10 +27,10 @@ const (
 	collectionLock = 0x67726e2d636f6c6c // "grn-coll"
 )
 
-// collectLoop collects at the start and then at every tick, until ctx ends.
-func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
+// collectLoop collects at the start and then every hour, until ctx ends.
+func (s *Store) collectLoop(ctx context.Context) {
 	defer close(s.collected)
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(time.Hour)
 	defer tick.Stop()
 	for {
 		if _, err := s.Collect(ctx); err != nil && ctx.Err() == nil {
@@ -123,18 +123,12 @@ func (s *Store) finishErasures(ctx context.Context) error {
 // which is its last parameter.
 func stepwise(ctx context.Context, p runner, bound int64, query string, args ...any) error {
 	args = append(args, bound)
-	for n := bound; n >= bound; {
+	for {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := p.write(ctx, func(ctx context.Context, q querier) error {
-			tag, err := q.Exec(ctx, query, args...)
-			n = tag.RowsAffected()
-			return err
-		})
-		if err != nil {
+		if n, err := execOn(ctx, p, query, args...); err != nil || n < bound {
 			return err
 		}
 	}
-	return nil
 }

@@ -57,9 +57,6 @@ type Config struct {
 	Breakers *breaker.Set
 	// Logger is told of what an operator should know; nil discards.
 	Logger *slog.Logger
-	// CollectEvery is how often leftovers are collected, besides at start; 0
-	// is one hour. One node of those on a database does it at a time.
-	CollectEvery time.Duration
 	// After is set if the store succeeds one whose database was replaced.
 	After *Handover
 

@@ -84,27 +84,16 @@ func writeError(err error) error {
 	return fmt.Errorf("%w: %w", journal.ErrInDoubt, err)
 }
 
-// refusal gives what a code of our own means.
-func refusal(code string) error {
-	switch code {
-	case codeBlob:
-		return fmt.Errorf("%w: blob to claim", journal.ErrNotFound)
-	case codeKey:
-		return fmt.Errorf("%w: an idempotency key is already applied", journal.ErrFenced)
-	case codeFence:
-		return journal.ErrFenced
-	case codeFinal:
-		return protocol.ErrFinal
-	case codeConflict:
-		return protocol.ErrConflict
-	case codeNoLease:
-		return protocol.ErrNoLease
-	case codeLeaseHeld:
-		return protocol.ErrLeaseHeld
-	case codeNotPlaced:
-		return journal.ErrNotPlaced
-	}
-	return nil
+// refusals are what the codes of our own mean.
+var refusals = map[string]error{
+	codeBlob:      fmt.Errorf("%w: blob to claim", journal.ErrNotFound),
+	codeKey:       fmt.Errorf("%w: an idempotency key is already applied", journal.ErrFenced),
+	codeFence:     journal.ErrFenced,
+	codeFinal:     protocol.ErrFinal,
+	codeConflict:  protocol.ErrConflict,
+	codeNoLease:   protocol.ErrNoLease,
+	codeLeaseHeld: protocol.ErrLeaseHeld,
+	codeNotPlaced: journal.ErrNotPlaced,
 }
 
 // Rejected reports whether the server turned the address itself down: the user,
@@ -117,7 +106,7 @@ func Rejected(err error) bool {
 
 func serverError(err error) error {
 	code := sqlState(err)
-	if why := refusal(code); why != nil {
+	if why := refusals[code]; why != nil {
 		return why
 	}
 	switch {

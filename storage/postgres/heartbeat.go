@@ -87,10 +87,5 @@ func (s *Store) RewindReports(ctx context.Context) ([][]byte, error) {
 
 // DeleteRewindReports deletes all reports and counts them.
 func (s *Store) DeleteRewindReports(ctx context.Context) (count int64, err error) {
-	err = s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
-		tag, err := q.Exec(ctx, `DELETE FROM rewind_reports`)
-		count = tag.RowsAffected()
-		return err
-	})
-	return count, err
+	return execOn(ctx, s.across(forSecrets), `DELETE FROM rewind_reports`)
 }

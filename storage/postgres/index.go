@@ -117,12 +117,9 @@ func (s *Store) saveParts(ctx context.Context, save *indexSave, r io.Reader, siz
 		_, err := io.ReadFull(r, part)
 		if err == nil {
 			save.sum = s.codec.SumMore(save.sum, part)
-			err = s.bulk.of(f.Identity.Tenant).write(ctx, func(ctx context.Context, q querier) error {
-				_, err := q.Exec(ctx, `
+			err = execute(ctx, s.bulk.of(f.Identity.Tenant), `
 					INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES ($1, $2, $3, $4, $5, $6)`,
-					f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, gen, save.parts, part)
-				return err
-			})
+				f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, gen, save.parts, part)
 		}
 		if err != nil {
 			s.purgeLogged(ctx, f.Identity, gen, gen+1)
@@ -189,11 +186,9 @@ func (s *Store) OpenIndex(ctx context.Context, id journal.Identity) (io.ReadClos
 	}
 	p.Sum = uint32(sum)
 	p.Fetch = func(n int, _ []byte) (part []byte, err error) {
-		err = s.bulk.of(id.Tenant).read(ctx, func(ctx context.Context, q querier) error {
-			return q.QueryRow(ctx, `
+		err = rowOf(ctx, s.bulk.of(id.Tenant), `
 				SELECT (SELECT data FROM index_parts WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $4 AND part = $5)`,
-				id.Tenant, id.Kind, id.ID, gen, n).Scan(&part)
-		})
+			[]any{id.Tenant, id.Kind, id.ID, gen, n}, &part)
 		return part, err
 	}
 	return s.codec.Open(p), nil

@@ -186,9 +186,5 @@ func (s *Store) Counters(ctx context.Context, id journal.Identity) ([]journal.Co
 	}
 	return collect(ctx, s.commits.of(id.Tenant), `
 		SELECT name, epoch, value FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3 ORDER BY name`,
-		[]any{id.Tenant, id.Kind, id.ID}, func(r pgx.CollectableRow) (journal.Counter, error) {
-			var c journal.Counter
-			err := r.Scan(&c.Name, &c.Epoch, &c.Value)
-			return c, err
-		})
+		[]any{id.Tenant, id.Kind, id.ID}, pgx.RowToStructByPos[journal.Counter])
 }

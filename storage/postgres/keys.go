@@ -108,10 +108,7 @@ func (s *Store) KeyChanges(ctx context.Context, after int64, limit int) (out []j
 		return nil, last, err
 	}
 	out, err = collect(ctx, s.across(forKeys), `SELECT mark, tenant, version, wrapped = '' FROM tenant_keys WHERE mark > $1 AND mark > 0 ORDER BY mark LIMIT $2`,
-		[]any{after, limit}, func(r pgx.CollectableRow) (c journal.KeyChange, err error) {
-			err = r.Scan(&c.Mark, &c.Tenant, &c.Version, &c.Destroyed)
-			return c, err
-		})
+		[]any{after, limit}, pgx.RowToStructByPos[journal.KeyChange])
 	if last = after; len(out) > 0 {
 		last = out[len(out)-1].Mark
 	}

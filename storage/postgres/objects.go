@@ -37,8 +37,7 @@ func execOn(ctx context.Context, p runner, query string, args ...any) (rows int6
 
 // BeginObject implements journal.ObjectStore.
 func (s *Store) BeginObject(ctx context.Context, o journal.Object) error {
-	_, err := execOn(ctx, s.bulk.of(o.Tenant), `INSERT INTO objects (tenant, blob, id, namespace) VALUES ($1, $2, $3, $4)`, o.Tenant, o.Blob, o.ID, o.Namespace)
-	return err
+	return execute(ctx, s.bulk.of(o.Tenant), `INSERT INTO objects (tenant, blob, id, namespace) VALUES ($1, $2, $3, $4)`, o.Tenant, o.Blob, o.ID, o.Namespace)
 }
 
 // CommitObject implements journal.ObjectStore.
@@ -62,8 +61,7 @@ func (s *Store) HasObject(ctx context.Context, o journal.Object) (found bool, er
 
 // AbandonObject implements journal.ObjectStore.
 func (s *Store) AbandonObject(ctx context.Context, o journal.Object) error {
-	_, err := execOn(ctx, s.bulk.of(o.Tenant), `UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`, o.Tenant, o.Blob, o.ID)
-	return err
+	return execute(ctx, s.bulk.of(o.Tenant), `UPDATE objects SET state = 2, changed = 'epoch'`+theObject+` AND state = 0`, o.Tenant, o.Blob, o.ID)
 }
 
 // SwapBlob implements journal.ObjectStore.

@@ -22,19 +22,14 @@ func (s *Store) ExpiredObjects(ctx context.Context, namespace string, age, uncla
 
 // ForgetObjects implements journal.ObjectStore.
 func (s *Store) ForgetObjects(ctx context.Context, list []journal.Object) error {
-	ids := make([]string, len(list))
-	for i, o := range list {
-		ids[i] = o.ID
-	}
-	_, err := execOn(ctx, s.across(forObjects), `DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
-	return err
+	ids := column(list, func(o *journal.Object) string { return o.ID })
+	return execute(ctx, s.across(forObjects), `DELETE FROM objects WHERE id = ANY ($1) AND state + 0 = 2`, ids)
 }
 
 // AbandonUploads implements journal.ObjectStore.
 func (s *Store) AbandonUploads(ctx context.Context, namespace string, age time.Duration) error {
-	_, err := execOn(ctx, s.across(forObjects), `
+	return execute(ctx, s.across(forObjects), `
 		UPDATE objects SET state = 2, changed = 'epoch' WHERE namespace = $1 AND state = 0 AND changed <= now() - $2::interval`, namespace, age)
-	return err
 }
 
 // RecordOrphans implements journal.ObjectStore.
@@ -79,8 +74,7 @@ func (s *Store) LargeBlobs(ctx context.Context, after journal.BlobRef, size int6
 
 // AddNamespace implements journal.ObjectStore.
 func (s *Store) AddNamespace(ctx context.Context, id string) error {
-	_, err := execOn(ctx, s.across(forObjects), `INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
-	return err
+	return execute(ctx, s.across(forObjects), `INSERT INTO object_namespaces (id, owner) VALUES ($1, $1) ON CONFLICT DO NOTHING`, id)
 }
 
 // Namespaces implements journal.ObjectStore.
@@ -92,8 +86,7 @@ func (s *Store) Namespaces(ctx context.Context) ([]journal.Namespace, error) {
 
 // AdoptNamespaces implements journal.ObjectStore.
 func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
-	_, err := execOn(ctx, s.across(forObjects), `UPDATE object_namespaces SET owner = $1`, owner)
-	return err
+	return execute(ctx, s.across(forObjects), `UPDATE object_namespaces SET owner = $1`, owner)
 }
 
 // ClaimListing implements journal.ObjectStore.

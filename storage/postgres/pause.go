@@ -25,10 +25,6 @@ func (s *Store) Paused(ctx context.Context) (p journal.Pause, err error) {
 
 // Resume implements journal.PauseStore.
 func (s *Store) Resume(ctx context.Context) (resumed bool, err error) {
-	err = s.across(forSecrets).write(ctx, func(ctx context.Context, q querier) error {
-		tag, err := q.Exec(ctx, `DELETE FROM cluster_pause`)
-		resumed = tag.RowsAffected() > 0
-		return err
-	})
-	return resumed, err
+	rows, err := execOn(ctx, s.across(forSecrets), `DELETE FROM cluster_pause`)
+	return rows > 0, err
 }

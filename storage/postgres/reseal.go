@@ -100,12 +100,8 @@ func (s *Store) PutSealed(ctx context.Context, tenant, kind string, row journal.
 		SELECT CASE WHEN (%[3]s) = (%[4]s) THEN ctid END FROM %[1]s WHERE tenant = $1 AND (%[3]s) >= (%[4]s) ORDER BY %[3]s LIMIT 1) AND %[5]s = $%[6]d`,
 		kind, t.put, names, params, t.data, len(args)+1)
 	args = append(append(args, row.Data), anys(row.Key)...)
-	err = s.bulk.of(tenant).write(ctx, func(ctx context.Context, q querier) error {
-		tag, err := q.Exec(ctx, query, args...)
-		done = tag.RowsAffected() == 1
-		return err
-	})
-	return done, err
+	rows, err := execOn(ctx, s.bulk.of(tenant), query, args...)
+	return rows == 1, err
 }
 
 // SealedBlobs implements journal.ResealStore.

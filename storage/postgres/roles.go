@@ -152,11 +152,9 @@ func (m *migrator) isolate(ctx context.Context, as roles) error {
 func (s *Store) checkIsolation(ctx context.Context) error {
 	var holds, free bool
 	var role, login string
-	err := s.commits.of("").read(ctx, func(ctx context.Context, q querier) error {
-		return q.QueryRow(ctx, `
+	err := s.row(ctx, "", `
 			SELECT row_security_active('owner'), current_user, session_user,
-				(SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = session_user)`).Scan(&holds, &role, &login, &free)
-	})
+				(SELECT rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = session_user)`, nil, &holds, &role, &login, &free)
 	if err == nil && free {
 		s.log.Warn("the database login is a superuser or bypasses row-level security, so its password exposes all tenants' rows; "+
 			"use a login that only owns the database", "login", login)

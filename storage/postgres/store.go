@@ -74,11 +74,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	collectCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.collector = cancel
-	every := cfg.CollectEvery
-	if every <= 0 {
-		every = time.Hour
-	}
-	go s.collectLoop(collectCtx, every)
+	go s.collectLoop(collectCtx)
 	return s, nil
 }
 
@@ -109,9 +105,7 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 // back as they were.
 func (s *Store) checkEncoding(ctx context.Context) error {
 	var encoding string
-	err := s.across(forHealth).read(ctx, func(ctx context.Context, q querier) error {
-		return q.QueryRow(ctx, "SHOW server_encoding").Scan(&encoding)
-	})
+	err := rowOf(ctx, s.across(forHealth), "SHOW server_encoding", nil, &encoding)
 	if err == nil && encoding != "UTF8" {
 		err = fmt.Errorf("%w: the database encoding is %s; it must be UTF8", ErrInvalid, encoding)
 	}

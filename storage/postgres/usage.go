@@ -216,16 +216,13 @@ func (s *Store) PutLife(ctx context.Context, l journal.NodeDay) error {
 
 // Lives implements journal.UsageStore.
 func (s *Store) Lives(ctx context.Context, from, to journal.Day) (list []journal.NodeDay, first journal.Day, err error) {
-	var begun int32
-	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`, []any{int32(to)}, &begun); err != nil {
+	if err := rowOf(ctx, s.across(forUsage), `SELECT coalesce(min(day), $1) FROM usage_lives`, []any{int32(to)}, &first); err != nil {
 		return nil, 0, err
 	}
 	list, err = collect(ctx, s.across(forUsage), `SELECT day, life, up, searches, relevance FROM usage_lives
 		WHERE day BETWEEN $1 AND $2 ORDER BY day, life`, []any{int32(from), int32(to)}, func(r pgx.CollectableRow) (l journal.NodeDay, err error) {
-		var day int32
-		err = r.Scan(&day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
-		l.Day = journal.Day(day)
+		err = r.Scan(&l.Day, &l.Life, &l.Up, &l.Searches, &l.Relevance)
 		return l, err
 	})
-	return list, journal.Day(begun), err
+	return list, first, err
 }

@@ -52,16 +52,15 @@ func (s *Store) PutVectors(ctx context.Context, f journal.Fence, sc journal.Scop
 		}
 		part := rows[:n]
 		rows = rows[n:]
-		err := s.bulk.of(sc.Tenant).write(ctx, func(ctx context.Context, q querier) error { return insertVectors(ctx, q, f, sc, model, part) })
-		if err != nil {
+		if err := insertVectors(ctx, s.bulk.of(sc.Tenant), f, sc, model, part); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func insertVectors(ctx context.Context, q querier, f journal.Fence, sc journal.Scope, model string, rows []vectorRow) error {
-	_, err := q.Exec(ctx, `WITH guard AS MATERIALIZED (
+func insertVectors(ctx context.Context, p runner, f journal.Fence, sc journal.Scope, model string, rows []vectorRow) error {
+	return execute(ctx, p, `WITH guard AS MATERIALIZED (
 			SELECT `+guard+`
 		)
 		INSERT INTO vectors (tenant, uid, model, hash, space, data)
@@ -72,7 +71,6 @@ func insertVectors(ctx context.Context, q querier, f journal.Fence, sc journal.S
 			column(rows, func(r *vectorRow) string { return r.hash }),
 			column(rows, func(r *vectorRow) int16 { return r.space }),
 			column(rows, func(r *vectorRow) []byte { return r.data }))...)
-	return err
 }
 
 // VectorsByHash implements journal.ChunkStore. journal.ErrCorrupt when one of
