@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 // chunkColumns is what scanChunk reads.
@@ -21,7 +22,7 @@ func scanChunk(rows *sql.Rows, more ...any) (journal.Chunk, error) {
 		return c, classify(err)
 	}
 	var err error
-	c.Headings, err = unpackHeadings(headings)
+	c.Headings, err = codec.UnpackHeadings(headings)
 	return c, err
 }
 

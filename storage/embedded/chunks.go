@@ -1,13 +1,12 @@
 package embedded
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 const (
@@ -172,16 +171,15 @@ func (w *chunkInserter) useModel(model string) (err error) {
 
 func (w *chunkInserter) insert(attempt, gen int64, chunks []journal.Chunk) error {
 	for _, c := range chunks {
-		headings, err := packHeadings(c.Headings)
-		if err := cmp.Or(err, w.useModel(c.Model)); err != nil {
+		if err := w.useModel(c.Model); err != nil {
 			return err
 		}
-		err = w.t.exec(`
+		err := w.t.exec(`
 			INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at,
 			                    page, kind, language, headings, text, layout)
 			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 			w.scope.Tenant, w.scopeNumber, attempt, gen, c.Ordinal, shortHash(c.Hash), w.modelNumber, c.Start, c.End,
-			c.Page, int64(c.Kind), c.Language, headings, c.Text, c.Layout)
+			c.Page, int64(c.Kind), c.Language, codec.PackHeadings(c.Headings), c.Text, c.Layout)
 		if err != nil {
 			return err
 		}
@@ -214,23 +212,4 @@ func (p *chunkPut) stillMine(t *txn) error {
 		err = fmt.Errorf("%w: attempt %s was rewritten or deleted concurrently", journal.ErrUnavailable, a.ID)
 	}
 	return err
-}
-
-func packHeadings(h []string) (string, error) {
-	if len(h) == 0 {
-		return "", nil
-	}
-	b, err := json.Marshal(h)
-	return string(b), err
-}
-
-func unpackHeadings(s string) ([]string, error) {
-	if s == "" {
-		return nil, nil
-	}
-	var h []string
-	if err := json.Unmarshal([]byte(s), &h); err != nil {
-		return nil, fmt.Errorf("%w: headings of a chunk: %w", journal.ErrCorrupt, err)
-	}
-	return h, nil
 }

@@ -33,14 +33,7 @@ func migrate(ctx context.Context, db *sql.DB, log *slog.Logger) error {
 }
 
 func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) error {
-	p, err := goose.NewProvider(goose.DialectSQLite3, db, files,
-		goose.WithTableName("schema_version"), goose.WithAllowOutofOrder(true),
-		goose.WithDisableGlobalRegistry(true),
-		goose.WithLogger(goose.NopLogger()))
-	if err != nil {
-		return fmt.Errorf("embedded: prepare migrations: %w", err)
-	}
-	known, err := schema.Read(files, p)
+	p, known, err := schema.Open(goose.DialectSQLite3, db, files)
 	if err != nil {
 		return fmt.Errorf("embedded: prepare migrations: %w", err)
 	}
@@ -64,20 +57,16 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 
 // compare refuses a folder that has what this binary does not know, or knows otherwise.
 func compare(ctx context.Context, db *sql.DB, known schema.Migrations) error {
-	ran, noted := make(map[int64]bool), make(map[int64]schema.Migration)
-	err := each(ctx, db, "schema_version", `SELECT version_id FROM schema_version WHERE is_applied AND version_id > 0`, func(scan func(...any) error) error {
-		var version int64
-		err := scan(&version)
-		ran[version] = true
-		return err
-	})
-	if err == nil {
-		err = each(ctx, db, "schema_sums", `SELECT version, name, sum FROM schema_sums`, func(scan func(...any) error) error {
-			var x schema.Migration
-			err := scan(&x.Version, &x.Name, &x.Sum)
-			noted[x.Version] = x
-			return err
-		})
+	var ran, noted map[int64]schema.Migration
+	var versions, sums bool
+	err := db.QueryRowContext(ctx, `
+		WITH tables AS (SELECT name FROM sqlite_master WHERE type = 'table')
+		SELECT ?1 IN tables, 'schema_sums' IN tables`, schema.Table).Scan(&versions, &sums)
+	if err == nil && versions {
+		ran, err = schema.Ran(ctx, db)
+	}
+	if err == nil && sums {
+		noted, err = schema.Noted(ctx, db)
 	}
 	if err != nil {
 		return fmt.Errorf("embedded: read schema version: %w", classify(err))
@@ -92,24 +81,4 @@ func compare(ctx context.Context, db *sql.DB, known schema.Migrations) error {
 		return fmt.Errorf("embedded: %w", err)
 	}
 	return nil
-}
-
-// each calls row for every row of a table that may not be there yet.
-func each(ctx context.Context, db *sql.DB, table, query string, row func(scan func(...any) error) error) error {
-	var n int
-	err := db.QueryRowContext(ctx, `SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = ?1`, table).Scan(&n)
-	if err != nil || n == 0 {
-		return err
-	}
-	rows, err := db.QueryContext(ctx, query)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = rows.Close() }() // rows.Err below tells what matters
-	for rows.Next() {
-		if err := row(rows.Scan); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/pressly/goose/v3"
 
 	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/internal/schema"
 	"granary.dev/granary/storage/internal/tally"
 )
 
@@ -91,7 +92,7 @@ func checkKnownSchema(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	var applied int64
-	if err := conn.QueryRow(ctx, `SELECT max(version_id) FROM `+schemaTable).Scan(&applied); err != nil {
+	if err := conn.QueryRow(ctx, `SELECT max(version_id) FROM `+schema.Table).Scan(&applied); err != nil {
 		return readError(ctx, err)
 	}
 	if applied > known {

@@ -60,14 +60,13 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) ([]
 
 // AddAttempts implements journal.ChunkStore, in one statement.
 func (s *Store) AddAttempts(ctx context.Context, f journal.Fence, sc journal.Scope, attempts []journal.AttemptChunks) error {
-	var rows []chunkRow
+	var rows []journal.Chunk
 	var owners []string // the attempt of each row
 	for _, a := range attempts {
-		more, err := checkAttempt(f, a.In(sc), a.Chunks)
-		if err != nil {
+		if err := checkAttempt(f, a.In(sc), a.Chunks); err != nil {
 			return err
 		}
-		for _, row := range more {
+		for _, row := range a.Chunks {
 			rows, owners = append(rows, row), append(owners, a.ID)
 		}
 	}

@@ -38,8 +38,8 @@ func (do childTask) write(ctx context.Context, q querier) error {
 		return s.appendBatch(ctx, q, do.Fence, journal.Batch{Events: testEvents(0, 1, "stale")})
 	}
 	a := journal.Attempt{Scope: *do.Scope, Document: "d", ID: "stale"}
-	rows, err := checkAttempt(do.Fence, a, testChunks(partRows+1, 0))
-	if err != nil {
+	rows := testChunks(partRows+1, 0)
+	if err := checkAttempt(do.Fence, a, rows); err != nil {
 		return err
 	}
 	return replaceChunks(ctx, q, do.Fence, a, rows)

@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 // chunkColumns is what scanChunk reads.
@@ -22,7 +23,7 @@ func scanChunk(row pgx.CollectableRow, more ...any) (journal.Chunk, error) {
 	}
 	c.Text = string(text)
 	var err error
-	c.Headings, err = unpackHeadings(headings)
+	c.Headings, err = codec.UnpackHeadings(headings)
 	return c, err
 }
 

@@ -2,12 +2,12 @@ package postgres
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/fnv"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/storage/internal/codec"
 )
 
 const (
@@ -63,30 +63,23 @@ const insertChunks = `
 // PutChunks implements journal.ChunkStore: all or nothing, and readers see the
 // old chunks until the commit.
 func (s *Store) PutChunks(ctx context.Context, f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
-	rows, err := checkAttempt(f, a, chunks)
-	if err != nil {
+	if err := checkAttempt(f, a, chunks); err != nil {
 		return err
 	}
-	if part := cutPart(rows); len(part) > 0 && len(part) == len(rows) {
+	if part := cutPart(chunks); len(part) > 0 && len(part) == len(chunks) {
 		isNew := true
 		err := s.bulk.of(a.Tenant).write(ctx, func(ctx context.Context, q querier) (err error) {
-			isNew, err = putNewChunksOn(ctx, q, f, a, rows)
+			isNew, err = putNewChunksOn(ctx, q, f, a, chunks)
 			return err
 		})
 		if err != nil || isNew {
 			return err
 		}
 	}
-	return s.bulk.of(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error { return replaceChunks(ctx, tx, f, a, rows) })
+	return s.bulk.of(a.Tenant).transact(ctx, func(ctx context.Context, tx querier) error { return replaceChunks(ctx, tx, f, a, chunks) })
 }
 
-// chunkRow is a chunk ready to be stored.
-type chunkRow struct {
-	*journal.Chunk
-	headings string
-}
-
-func putNewChunksOn(ctx context.Context, q querier, f journal.Fence, a journal.Attempt, rows []chunkRow) (isNew bool, err error) {
+func putNewChunksOn(ctx context.Context, q querier, f journal.Fence, a journal.Attempt, rows []journal.Chunk) (isNew bool, err error) {
 	args := guardArgs(f, a.Scope, false, a.UID, a.ID, a.Document, a.Version)
 	err = q.QueryRow(ctx, putNewChunks, append(args, chunkColumnsOf(rows)...)...).Scan(&isNew)
 	if isNoRows(err) {
@@ -96,7 +89,7 @@ func putNewChunksOn(ctx context.Context, q querier, f journal.Fence, a journal.A
 }
 
 // cutPart takes as many chunks as one statement may write, at least one.
-func cutPart(rows []chunkRow) []chunkRow {
+func cutPart(rows []journal.Chunk) []journal.Chunk {
 	size := 0
 	for n, c := range rows {
 		if n > 0 && (n == partRows || size+len(c.Text) > partBytes) {
@@ -107,22 +100,22 @@ func cutPart(rows []chunkRow) []chunkRow {
 	return rows
 }
 
-func chunkColumnsOf(c []chunkRow) []any {
-	number := func(pick func(*chunkRow) int) []int64 {
-		return column(c, func(c *chunkRow) int64 { return int64(pick(c)) })
+func chunkColumnsOf(c []journal.Chunk) []any {
+	number := func(pick func(*journal.Chunk) int) []int64 {
+		return column(c, func(c *journal.Chunk) int64 { return int64(pick(c)) })
 	}
 	return []any{
-		number(func(c *chunkRow) int { return c.Ordinal }),
-		column(c, func(c *chunkRow) string { return c.Hash }),
-		column(c, func(c *chunkRow) string { return c.Model }),
-		number(func(c *chunkRow) int { return c.Start }),
-		number(func(c *chunkRow) int { return c.End }),
-		number(func(c *chunkRow) int { return c.Page }),
-		column(c, func(c *chunkRow) int16 { return int16(c.Kind) }),
-		column(c, func(c *chunkRow) string { return c.Language }),
-		column(c, func(c *chunkRow) string { return c.headings }),
-		column(c, func(c *chunkRow) []byte { return []byte(c.Text) }),
-		column(c, func(c *chunkRow) string { return c.Layout }),
+		number(func(c *journal.Chunk) int { return c.Ordinal }),
+		column(c, func(c *journal.Chunk) string { return c.Hash }),
+		column(c, func(c *journal.Chunk) string { return c.Model }),
+		number(func(c *journal.Chunk) int { return c.Start }),
+		number(func(c *journal.Chunk) int { return c.End }),
+		number(func(c *journal.Chunk) int { return c.Page }),
+		column(c, func(c *journal.Chunk) int16 { return int16(c.Kind) }),
+		column(c, func(c *journal.Chunk) string { return c.Language }),
+		column(c, func(c *journal.Chunk) string { return codec.PackHeadings(c.Headings) }),
+		column(c, func(c *journal.Chunk) []byte { return []byte(c.Text) }),
+		column(c, func(c *journal.Chunk) string { return c.Layout }),
 	}
 }
 
@@ -130,7 +123,7 @@ func chunkColumnsOf(c []chunkRow) []any {
 // that only the old chunks referred to. It uses no COPY: a process that is
 // stopped between two statements loses its session, and with it the lock, after
 // idleTimeout, whereas the server waits for the data of a COPY for ever.
-func replaceChunks(ctx context.Context, tx querier, f journal.Fence, a journal.Attempt, rows []chunkRow) error {
+func replaceChunks(ctx context.Context, tx querier, f journal.Fence, a journal.Attempt, rows []journal.Chunk) error {
 	var known bool
 	err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT 1 FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3)`,
 		a.Tenant, a.UID, a.ID).Scan(&known)
@@ -169,48 +162,20 @@ func replaceChunks(ctx context.Context, tx querier, f journal.Fence, a journal.A
 }
 
 // checkAttempt refuses what a caller may not send.
-func checkAttempt(f journal.Fence, a journal.Attempt, chunks []journal.Chunk) ([]chunkRow, error) {
+func checkAttempt(f journal.Fence, a journal.Attempt, chunks []journal.Chunk) error {
 	if err := errors.Join(checkWriter(f, a.Scope), checkKeys("attempt", a.ID, "document", a.Document)); err != nil {
-		return nil, err
+		return err
 	}
 	seen := make(map[int]struct{}, len(chunks))
-	rows := make([]chunkRow, len(chunks))
 	for i := range chunks {
 		c := &chunks[i]
 		if _, twice := seen[c.Ordinal]; twice || c.Ordinal < 0 {
-			return nil, fmt.Errorf("%w: ordinal %d of attempt %s is negative or duplicated", ErrInvalid, c.Ordinal, a.ID)
+			return fmt.Errorf("%w: ordinal %d of attempt %s is negative or duplicated", ErrInvalid, c.Ordinal, a.ID)
 		}
 		seen[c.Ordinal] = struct{}{}
 		if err := checkText("chunk hash", c.Hash, "model", c.Model, "language", c.Language); err != nil {
-			return nil, err
+			return err
 		}
-		headings, err := packHeadings(c.Headings)
-		if err != nil {
-			return nil, err
-		}
-		rows[i] = chunkRow{c, headings}
 	}
-	return rows, nil
-}
-
-func packHeadings(h []string) (string, error) {
-	if len(h) == 0 {
-		return "", nil
-	}
-	b, err := json.Marshal(h) // NUL is escaped: the column is text
-	if err != nil {
-		return "", fmt.Errorf("postgres: encode headings: %w", err)
-	}
-	return string(b), nil
-}
-
-func unpackHeadings(s string) ([]string, error) {
-	if s == "" {
-		return nil, nil
-	}
-	var h []string
-	if err := json.Unmarshal([]byte(s), &h); err != nil {
-		return nil, fmt.Errorf("%w: headings of a chunk: %w", journal.ErrCorrupt, err)
-	}
-	return h, nil
+	return nil
 }

@@ -155,7 +155,8 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 		check(t, putTestVectors(t.Context(), s, f, sc, 0, n))
 		second, tx := begin("second")
 		last := journal.Attempt{Scope: sc, Document: "d", ID: "last"}
-		rows, err := checkAttempt(f, last, testChunks(n, 0))
+		rows := testChunks(n, 0)
+		err := checkAttempt(f, last, rows)
 		check(t, err)
 		if n <= partRows {
 			_, err = putNewChunksOn(t.Context(), tx, f, last, rows)

@@ -149,10 +149,10 @@ type bulkWrite struct {
 }
 
 func attemptRows(ctx context.Context, q querier, f journal.Fence, sc journal.Scope, n int,
-	put func(context.Context, querier, journal.Fence, journal.Attempt, []chunkRow) error) error {
+	put func(context.Context, querier, journal.Fence, journal.Attempt, []journal.Chunk) error) error {
 	a := journal.Attempt{Scope: sc, Document: "d", ID: "stale"}
-	rows, err := checkAttempt(f, a, testChunks(n, 0))
-	if err != nil {
+	rows := testChunks(n, 0)
+	if err := checkAttempt(f, a, rows); err != nil {
 		return err
 	}
 	return put(ctx, q, f, a, rows)
@@ -161,7 +161,7 @@ func attemptRows(ctx context.Context, q querier, f journal.Fence, sc journal.Sco
 func bulkWrites() []bulkWrite {
 	return []bulkWrite{
 		{"chunks in one statement", false, func(ctx context.Context, q querier, f journal.Fence, sc journal.Scope) error {
-			return attemptRows(ctx, q, f, sc, 5, func(ctx context.Context, q querier, f journal.Fence, a journal.Attempt, rows []chunkRow) error {
+			return attemptRows(ctx, q, f, sc, 5, func(ctx context.Context, q querier, f journal.Fence, a journal.Attempt, rows []journal.Chunk) error {
 				_, err := putNewChunksOn(ctx, q, f, a, rows)
 				return err
 			})

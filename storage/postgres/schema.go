@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
@@ -26,7 +27,6 @@ var migrations embed.FS
 var ErrNewerSchema = errors.New("postgres: the database was migrated by a newer version of granary and is incompatible with this one")
 
 const (
-	schemaTable = "schema_version"
 	// migrationLock is the advisory lock under which one node migrates.
 	migrationLock = 0x6772616e617279 // "granary"
 	// A migration that waits for a table's lock makes everybody queue behind
@@ -83,13 +83,7 @@ type migrator struct {
 }
 
 func (m *migrator) run(ctx context.Context) error {
-	p, err := goose.NewProvider(goose.DialectPostgres, m.db, m.files,
-		goose.WithTableName(schemaTable), goose.WithAllowOutofOrder(true),
-		goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
-	if err != nil {
-		return fmt.Errorf("postgres: prepare migrations: %w", err)
-	}
-	known, err := schema.Read(m.files, p)
+	p, known, err := schema.Open(goose.DialectPostgres, m.db, m.files)
 	if err != nil {
 		return fmt.Errorf("postgres: prepare migrations: %w", err)
 	}
@@ -124,60 +118,34 @@ func (m *migrator) compare(ctx context.Context, known schema.Migrations) (whole 
 	if err := known.Check(state.noted); err != nil {
 		return false, fmt.Errorf("postgres: %w", err)
 	}
-	lacking := known.Lacking(func(version int64) bool {
-		_, noted := state.noted[version]
-		return noted && state.ran[version]
-	})
-	return len(lacking) == 0, nil
+	return !slices.ContainsFunc(known, func(x schema.Migration) bool {
+		_, noted := state.noted[x.Version]
+		_, ran := state.ran[x.Version]
+		return !noted || !ran
+	}), nil
 }
 
 // schemaState is what a database says of its schema.
 type schemaState struct {
-	floor int64
-	ran   map[int64]bool
-	noted map[int64]schema.Migration
+	floor      int64
+	ran, noted map[int64]schema.Migration
 }
 
 func (m *migrator) state(ctx context.Context) (s schemaState, err error) {
-	s.ran, s.noted = make(map[int64]bool), make(map[int64]schema.Migration)
 	var versions, sums bool
 	err = m.db.QueryRowContext(ctx, `
-		SELECT to_regclass('`+schemaTable+`') IS NOT NULL AND to_regclass('schema_floor') IS NOT NULL, to_regclass('schema_sums') IS NOT NULL`).
+		SELECT to_regclass('`+schema.Table+`') IS NOT NULL AND to_regclass('schema_floor') IS NOT NULL, to_regclass('schema_sums') IS NOT NULL`).
 		Scan(&versions, &sums)
 	if err == nil && versions {
 		err = m.db.QueryRowContext(ctx, `SELECT coalesce((SELECT version FROM schema_floor), 0)`).Scan(&s.floor)
 	}
 	if err == nil && versions {
-		err = m.each(ctx, `SELECT version_id FROM `+schemaTable+` WHERE is_applied`, func(scan func(...any) error) error {
-			var version int64
-			err := scan(&version)
-			s.ran[version] = true
-			return err
-		})
+		s.ran, err = schema.Ran(ctx, m.db)
 	}
 	if err == nil && sums {
-		err = m.each(ctx, `SELECT version, name, sum FROM schema_sums`, func(scan func(...any) error) error {
-			var x schema.Migration
-			err := scan(&x.Version, &x.Name, &x.Sum)
-			s.noted[x.Version] = x
-			return err
-		})
+		s.noted, err = schema.Noted(ctx, m.db)
 	}
 	return s, err
-}
-
-func (m *migrator) each(ctx context.Context, query string, row func(scan func(...any) error) error) error {
-	rows, err := m.db.QueryContext(ctx, query)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = rows.Close() }() // rows.Err below tells what matters
-	for rows.Next() {
-		if err := row(rows.Scan); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
 }
 
 // alone runs do while no other node migrates.

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -218,4 +219,25 @@ func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 		read(out[i], body[vectorHead+i*size:])
 	}
 	return out, nil
+}
+
+// PackHeadings is the stored form of a chunk's headings. NUL is escaped, so it fits a column of text.
+func PackHeadings(h []string) string {
+	if len(h) == 0 {
+		return ""
+	}
+	b, _ := json.Marshal(h) // of texts: never fails
+	return string(b)
+}
+
+// UnpackHeadings reverses PackHeadings.
+func UnpackHeadings(s string) ([]string, error) {
+	if s == "" {
+		return nil, nil
+	}
+	var h []string
+	if err := json.Unmarshal([]byte(s), &h); err != nil {
+		return nil, fmt.Errorf("%w: headings of a chunk: %w", journal.ErrCorrupt, err)
+	}
+	return h, nil
 }

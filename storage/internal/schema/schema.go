@@ -4,7 +4,9 @@
 package schema
 
 import (
+	"context"
 	"crypto/sha256"
+	"database/sql"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -29,18 +31,26 @@ type Migration struct {
 // Migrations are those a binary knows, by version.
 type Migrations []Migration
 
-// Read reads the files that a provider has found.
-func Read(files fs.FS, p *goose.Provider) (Migrations, error) {
+// Table is where goose records the migrations that have run.
+const Table = "schema_version"
+
+// Open prepares the migrations in files for a database. They may run in any order.
+func Open(dialect goose.Dialect, db *sql.DB, files fs.FS) (*goose.Provider, Migrations, error) {
+	p, err := goose.NewProvider(dialect, db, files, goose.WithTableName(Table), goose.WithAllowOutofOrder(true),
+		goose.WithDisableGlobalRegistry(true), goose.WithLogger(goose.NopLogger()))
+	if err != nil {
+		return nil, nil, err
+	}
 	var out Migrations
 	for _, s := range p.ListSources() {
 		data, err := fs.ReadFile(files, s.Path)
 		if err != nil {
-			return nil, fmt.Errorf("schema: %w", err)
+			return nil, nil, fmt.Errorf("schema: %w", err)
 		}
 		sum := sha256.Sum256(data)
 		out = append(out, Migration{Version: s.Version, Name: s.Path, Sum: hex.EncodeToString(sum[:])})
 	}
-	return out, nil
+	return p, out, nil
 }
 
 // Target is the highest version.
@@ -49,16 +59,6 @@ func (m Migrations) Target() int64 {
 		return 0
 	}
 	return m[len(m)-1].Version
-}
-
-// Lacking gives those of which ran says that a database does not have them.
-func (m Migrations) Lacking(ran func(version int64) bool) (out Migrations) {
-	for _, x := range m {
-		if !ran(x.Version) {
-			out = append(out, x)
-		}
-	}
-	return out
 }
 
 // Check compares with what a database has noted, by version: ErrChanged. What it has
@@ -81,4 +81,31 @@ func LogApplied(log *slog.Logger, applied []*goose.MigrationResult) {
 	if n := len(applied); n > 0 {
 		log.Info("schema migrated", "version", applied[n-1].Source.Version, "migrations", n, "took", took)
 	}
+}
+
+// Ran reads the versions that a database has run. [Table] must exist.
+func Ran(ctx context.Context, db *sql.DB) (map[int64]Migration, error) {
+	return read(ctx, db, `SELECT version_id, '', '' FROM `+Table+` WHERE is_applied AND version_id > 0`)
+}
+
+// Noted reads the checksums that a database has noted. The table schema_sums must exist.
+func Noted(ctx context.Context, db *sql.DB) (map[int64]Migration, error) {
+	return read(ctx, db, `SELECT version, name, sum FROM schema_sums`)
+}
+
+func read(ctx context.Context, db *sql.DB, query string) (map[int64]Migration, error) {
+	rows, err := db.QueryContext(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = rows.Close() }() // rows.Err below tells what matters
+	byVersion := make(map[int64]Migration)
+	for rows.Next() {
+		var x Migration
+		if err := rows.Scan(&x.Version, &x.Name, &x.Sum); err != nil {
+			return nil, err
+		}
+		byVersion[x.Version] = x
+	}
+	return byVersion, rows.Err()
 }
