@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"granary.dev/granary/storage/internal/codec"
@@ -107,11 +108,5 @@ func (k *keys) has(body []byte) bool {
 	if len(body) < keyIDLen || body[0] != 1 {
 		return false
 	}
-	id := binary.BigEndian.Uint32(body[1:])
-	for _, known := range k.ids {
-		if known == id {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(k.ids, binary.BigEndian.Uint32(body[1:]))
 }

@@ -57,11 +57,7 @@ func (s *Store) sealFrame(ctx context.Context, tenant string, b, plain, thing []
 }
 
 // tryFrame opens the ciphertext of a frame. The caller tells of a failure.
-func (s *Store) tryFrame(ctx context.Context, tenant string, body, thing []byte, n int64, last bool) ([]byte, error) {
-	return s.tryFrameBy(ctx, (*keys).openBody, tenant, body, thing, n, last)
-}
-
-func (s *Store) tryFrameBy(ctx context.Context, open func(k *keys, body, at []byte) ([]byte, error), tenant string, body, thing []byte, n int64, last bool,
+func (s *Store) tryFrame(ctx context.Context, open func(k *keys, body, at []byte) ([]byte, error), tenant string, body, thing []byte, n int64, last bool,
 ) ([]byte, error) {
 	at := framePlace(thing, n, last)
 	at[0] = formatOne
@@ -140,9 +136,9 @@ func (r *frameReader) try() ([]byte, error) {
 		return nil, err
 	}
 	if r.next == 0 { // most things have one frame, and are not worth a cipher of their own
-		return r.s.tryFrame(r.ctx, r.tenant, body, r.thing, r.next, r.left == 1)
+		return r.s.tryFrame(r.ctx, (*keys).openBody, r.tenant, body, r.thing, r.next, r.left == 1)
 	}
-	return r.s.tryFrameBy(r.ctx, r.opener.openBody, r.tenant, body, r.thing, r.next, r.left == 1)
+	return r.s.tryFrame(r.ctx, r.opener.openBody, r.tenant, body, r.thing, r.next, r.left == 1)
 }
 
 // errRead says that bytes could not be read, whatever they are.
@@ -195,3 +191,38 @@ var _ io.Reader = (*frameReader)(nil)
 
 // errForm says that a value opens and holds what nobody wrote.
 var errForm = fmt.Errorf("%w: unknown format", journal.ErrCorrupt)
+
+// frameSealer reads a blob or an index as it is stored.
+type frameSealer struct {
+	s      *Store
+	ctx    context.Context
+	tenant string
+	thing  []byte
+	read   func() ([]byte, error) // gives the content of the next frame
+	left   int64                  // frames
+	next   int64
+	frame  []byte // for its memory
+	out    []byte // sealed, not read yet
+}
+
+// Read implements io.Reader.
+func (r *frameSealer) Read(p []byte) (int, error) {
+	if len(r.out) == 0 {
+		if r.left == 0 {
+			return 0, io.EOF
+		}
+		plain, err := r.read()
+		if err != nil {
+			return 0, err
+		}
+		if r.frame, err = r.s.sealFrame(r.ctx, r.tenant, r.frame[:0], plain, r.thing, r.next, r.left == 1); err != nil {
+			return 0, err
+		}
+		r.out = r.frame
+		r.next++
+		r.left--
+	}
+	n := copy(p, r.out)
+	r.out = r.out[n:]
+	return n, nil
+}

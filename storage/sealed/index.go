@@ -68,47 +68,16 @@ func (s *Store) sealIndex(ctx context.Context, id journal.Identity, src io.Reade
 		return nil, fmt.Errorf("sealed: number of an index: %w", err)
 	}
 	head = binary.LittleEndian.AppendUint64(head, uint64(size))
-	r := &indexSealer{s: s, ctx: ctx, tenant: id.Tenant, thing: indexThing(id, head), src: src, size: size,
-		left: frames(size), plain: make([]byte, min(frameSize, size)), out: head}
-	return r, nil
-}
-
-// indexSealer reads an index as it is stored.
-type indexSealer struct {
-	s      *Store
-	ctx    context.Context
-	tenant string
-	thing  []byte
-	src    io.Reader
-	size   int64  // not sealed yet
-	plain  []byte // for its memory
-	left   int64  // frames
-	next   int64
-	frame  []byte // for its memory
-	out    []byte // sealed, not read yet
-}
-
-// Read implements io.Reader.
-func (r *indexSealer) Read(p []byte) (int, error) {
-	if len(r.out) == 0 {
-		if r.left == 0 {
-			return 0, io.EOF
+	r := &frameSealer{s: s, ctx: ctx, tenant: id.Tenant, thing: indexThing(id, head), left: frames(size), out: head}
+	buf := make([]byte, min(frameSize, size))
+	r.read = func() ([]byte, error) {
+		plain := buf[:min(frameSize, size-r.next*frameSize)]
+		if _, err := io.ReadFull(src, plain); err != nil {
+			return nil, fmt.Errorf("sealed: read index to save: %w", err)
 		}
-		plain := r.plain[:min(frameSize, r.size)]
-		_, err := io.ReadFull(r.src, plain)
-		if err != nil {
-			return 0, fmt.Errorf("sealed: read index to save: %w", err)
-		}
-		if r.frame, err = r.s.sealFrame(r.ctx, r.tenant, r.frame[:0], plain, r.thing, r.next, r.left == 1); err != nil {
-			return 0, err
-		}
-		r.out, r.size = r.frame, r.size-int64(len(plain))
-		r.next++
-		r.left--
+		return plain, nil
 	}
-	n := copy(p, r.out)
-	r.out = r.out[n:]
-	return n, nil
+	return r, nil
 }
 
 // OpenIndex implements journal.Store. No byte is given out before its frame has opened.

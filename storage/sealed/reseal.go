@@ -229,25 +229,16 @@ func (s *Store) reseal(ctx context.Context, k *keys, data, at []byte) ([]byte, e
 // broken tells a value that does not open from a tenant that was destroyed meanwhile.
 func broken(k *keys, err error) bool { return errors.Is(err, journal.ErrCorrupt) && !k.gone.Load() }
 
+// placeNames says how the place of each kind of row begins.
+var placeNames = map[string]string{
+	journal.SealedEvents: "event", journal.SealedSnapshots: "snapshot", journal.SealedResponses: "response",
+	journal.SealedDeadLetters: "dead letter", journal.SealedChunks: "chunk", journal.SealedVectors: "vectors",
+	journal.SealedShelf: "shelf", journal.SealedFiles: "file",
+}
+
 // placeOf is the place of a row's value.
 func placeOf(tenant, kind string, at []string) []byte {
-	switch kind {
-	case journal.SealedEvents:
-		return place("event", append([]string{tenant}, at...)...)
-	case journal.SealedSnapshots:
-		return place("snapshot", append([]string{tenant}, at...)...)
-	case journal.SealedResponses:
-		return place("response", append([]string{tenant}, at...)...)
-	case journal.SealedDeadLetters:
-		return place("dead letter", append([]string{tenant}, at...)...)
-	case journal.SealedChunks:
-		return place("chunk", append([]string{tenant}, at...)...)
-	case journal.SealedShelf:
-		return place("shelf", append([]string{tenant}, at...)...)
-	case journal.SealedFiles:
-		return place("file", append([]string{tenant}, at...)...)
-	}
-	return place("vectors", append([]string{tenant}, at...)...)
+	return place(placeNames[kind], append([]string{tenant}, at...)...)
 }
 
 func (s *Store) resealBlobs(ctx context.Context, k *keys, p *pass, out *Reencryption, page int) (int, error) {
@@ -292,44 +283,16 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b journal.SealedBlob) (
 	if err != nil {
 		return false, err
 	}
-	r := &blobSealer{s: s, ctx: ctx, tenant: k.tenant, thing: blobPlace(k.tenant, b.ID), src: body, left: frames(info.framed), plain: make([]byte, frameSize)}
-	return s.PutSealedBlob(ctx, k.tenant, b, r, note)
-}
-
-// blobSealer reads a blob as it is stored.
-type blobSealer struct {
-	s      *Store
-	ctx    context.Context
-	tenant string
-	thing  []byte
-	src    io.Reader
-	left   int64 // frames
-	next   int64
-	plain  []byte
-	frame  []byte
-	out    []byte // sealed, not read yet
-}
-
-// Read implements io.Reader.
-func (r *blobSealer) Read(p []byte) (int, error) {
-	if len(r.out) == 0 {
-		if r.left == 0 {
-			return 0, io.EOF
-		}
-		n, err := io.ReadFull(r.src, r.plain)
+	r := &frameSealer{s: s, ctx: ctx, tenant: k.tenant, thing: blobPlace(k.tenant, b.ID), left: frames(info.framed)}
+	buf := make([]byte, frameSize)
+	r.read = func() ([]byte, error) {
+		n, err := io.ReadFull(body, buf)
 		if err != nil && (r.left > 1 || !cutOff(err)) {
-			return 0, err
+			return nil, err
 		}
-		if r.frame, err = r.s.sealFrame(r.ctx, r.tenant, r.frame[:0], r.plain[:n], r.thing, r.next, r.left == 1); err != nil {
-			return 0, err
-		}
-		r.out = r.frame
-		r.next++
-		r.left--
+		return buf[:n], nil
 	}
-	n := copy(p, r.out)
-	r.out = r.out[n:]
-	return n, nil
+	return s.PutSealedBlob(ctx, k.tenant, b, r, note)
 }
 
 // resealIndexes forgets indexes under earlier keys: their owners build them again, from

@@ -167,6 +167,11 @@ func (r *ring) unwrap(ctx context.Context, rec journal.KeyRecord) (*keys, error)
 	if err != nil {
 		return nil, err
 	}
+	return decodeRecord(rec, data)
+}
+
+// decodeRecord reads the keys that were unwrapped from a record.
+func decodeRecord(rec journal.KeyRecord, data []byte) (*keys, error) {
 	k, err := decodeKeys(rec.Tenant, data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)

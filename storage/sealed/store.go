@@ -144,8 +144,7 @@ func (r *ring) own(ctx context.Context) (*keys, error) {
 	for {
 		rec, err := r.store.Keys(ctx, journal.StoreKeys)
 		if err == nil {
-			k, err := r.unwrapOwn(ctx, rec)
-			return k, err
+			return r.unwrapOwn(ctx, rec)
 		}
 		if !errors.Is(err, journal.ErrNotFound) {
 			return nil, err
@@ -191,12 +190,7 @@ func (r *ring) unwrapOwn(ctx context.Context, rec journal.KeyRecord) (*keys, err
 	case err != nil:
 		return nil, err
 	}
-	k, err := decodeKeys(rec.Tenant, data)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", journal.ErrCorrupt, err)
-	}
-	k.version = rec.Version
-	return k, nil
+	return decodeRecord(rec, data)
 }
 
 // Exists tells whether a store has keys already, and so needs the master key they
@@ -262,7 +256,7 @@ func (s *Store) openValue(ctx context.Context, tenant string, b, at []byte) ([]b
 		}
 	}
 	if err == nil && b[1]&flagPacked != 0 {
-		plain, err = s.codec.Inflate(plain)
+		plain, err = s.codec.InflateTo(nil, plain)
 	}
 	return plain, err
 }

@@ -91,10 +91,7 @@ func (c *Codec) Deflate(dst, b []byte) []byte {
 	return c.enc.EncodeAll(b, dst)
 }
 
-// Inflate reverses Pack of what was compressed and is known to be whole.
-func (c *Codec) Inflate(packed []byte) ([]byte, error) { return c.InflateTo(nil, packed) }
-
-// InflateTo is Inflate that appends to dst.
+// InflateTo reverses Pack of what was compressed and is known to be whole. It appends to dst.
 func (c *Codec) InflateTo(dst, packed []byte) ([]byte, error) {
 	b, err := c.dec.DecodeAll(packed, dst)
 	if err != nil {
