@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	qd "github.com/qdrant/go-client/qdrant"
 )
@@ -19,27 +18,6 @@ const (
 	fieldAttempt  = "attempt"
 	fieldChunk    = "chunk"
 )
-
-// ready knows the collections that have all they need.
-type ready struct {
-	mu    sync.Mutex
-	names map[string]bool
-}
-
-func (r *ready) has(name string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.names[name]
-}
-
-func (r *ready) set(name string, is bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.names == nil {
-		r.names = make(map[string]bool)
-	}
-	r.names[name] = is
-}
 
 // modelPrefix begins the names of a model's collections, and of no other's.
 func (s *Store) modelPrefix(model string) string {
@@ -87,7 +65,7 @@ func (s *Store) of(model string) func(name string) bool {
 // ensure makes a collection unless it is there, and its indexes. Other nodes may be doing
 // the same.
 func (s *Store) ensure(ctx context.Context, name string, dims int) error {
-	if s.ready.has(name) {
+	if _, ok := s.ready.Load(name); ok {
 		return nil
 	}
 	there, err := s.collections.CollectionExists(ctx, &qd.CollectionExistsRequest{CollectionName: name})
@@ -117,7 +95,7 @@ func (s *Store) ensure(ctx context.Context, name string, dims int) error {
 			return err
 		}
 	}
-	s.ready.set(name, true)
+	s.ready.Store(name, true)
 	return nil
 }
 

@@ -80,7 +80,7 @@ func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.
 		if !missing(err) || try > 0 {
 			return failure(ctx, err)
 		}
-		s.ready.set(name, false)
+		s.ready.Delete(name)
 	}
 }
 

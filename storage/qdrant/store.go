@@ -1,9 +1,11 @@
 package qdrant
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
+	"sync"
 	"time"
 
 	qd "github.com/qdrant/go-client/qdrant"
@@ -65,19 +67,15 @@ type Store struct {
 	conn        *grpc.ClientConn
 	points      qd.PointsClient
 	collections qd.CollectionsClient
-	ready       ready
+	ready       sync.Map // names of the collections that have all they need
 	guard       guard
 }
 
 // Open makes a store ready. It connects when it is first asked for something, and again
 // whenever the server comes back.
 func Open(c Config) (*Store, error) {
-	if c.Timeout == 0 {
-		c.Timeout = DefaultTimeout
-	}
-	if c.Prefix == "" {
-		c.Prefix = DefaultPrefix
-	}
+	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	c.Prefix = cmp.Or(c.Prefix, DefaultPrefix)
 	security := insecure.NewCredentials()
 	if c.TLS != nil {
 		security = credentials.NewTLS(c.TLS)

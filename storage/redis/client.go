@@ -7,6 +7,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -137,13 +138,7 @@ const page = 2000
 // Forget implements journal.SharedCache. It looks at all keys, in steps between which the
 // server answers others, and takes as long as ctx lets it.
 func (c *Client) Forget(ctx context.Context, p journal.CachePattern) error {
-	either := func(s string) string {
-		if s == "" {
-			return "*"
-		}
-		return s
-	}
-	pattern := c.config.Prefix + ":cache:" + either(p.Kind) + ":" + either(p.Tenant) + ":" + either(p.KnowledgeBase) + ":*"
+	pattern := c.config.Prefix + ":cache:" + cmp.Or(p.Kind, "*") + ":" + cmp.Or(p.Tenant, "*") + ":" + cmp.Or(p.KnowledgeBase, "*") + ":*"
 	err := c.eachServer(ctx, func(ctx context.Context, db *driver.Client) error {
 		for cursor := uint64(0); ; {
 			keys, next, err := db.Scan(ctx, cursor, pattern, page).Result()
