@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
-
-	"granary.dev/granary/internal/ctxtime"
 )
 
 // safeKey marks a context whose request may run twice.
@@ -64,7 +62,7 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 		default:
 			return got.reply, got.err
 		}
-		if waits && !n.awaitOwner(ctx, s, moves, deadline) || !waits && !n.pause(ctx, backoff(try-1), deadline) {
+		if waits && !pause(ctx, moveBackoff(moves), deadline, s.replaced) || !waits && !pause(ctx, backoff(try-1), deadline, nil) {
 			return got.reply, got.err
 		}
 		if !deadline.IsZero() {
@@ -202,36 +200,20 @@ func notApplied(err error) bool {
 	return errors.As(err, &e) && e.NotApplied()
 }
 
-// awaitOwner waits until a call that found no owner may be sent again: a little
-// while, less if the view that failed it is replaced. It reports false if there
-// is no time left.
-func (n *Node) awaitOwner(ctx context.Context, s *snapshot, moves int, deadline time.Time) bool {
-	d := moveBackoff(moves)
-	end, ok := ctx.Deadline()
-	if !deadline.IsZero() && (!ok || deadline.Before(end)) {
-		end, ok = deadline, true
-	}
-	if ok && time.Until(end) <= d {
-		return false
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-s.replaced:
-	case <-ctx.Done():
-		return false
-	}
-	return true
-}
-
-// pause waits d, and reports false if there is no time for another try.
-func (n *Node) pause(ctx context.Context, d time.Duration, deadline time.Time) bool {
+// pause waits d, less if replaced is closed: the view that failed the call is gone then.
+// It reports false if there is no time for another try.
+func pause(ctx context.Context, d time.Duration, deadline time.Time, replaced <-chan struct{}) bool {
 	if !deadline.IsZero() && time.Until(deadline) <= d {
 		return false
 	}
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= d {
 		return false
 	}
-	return ctxtime.Sleep(ctx, d) == nil
+	select {
+	case <-time.After(d):
+	case <-replaced:
+	case <-ctx.Done():
+		return false
+	}
+	return true
 }

@@ -4,5 +4,5 @@ package cluster
 
 import "time"
 
-// cpuTime is not known here: such a node never counts as loaded.
-func cpuTime() time.Duration { return 0 }
+// CPUTime is not known here: such a node never counts as loaded.
+func CPUTime() time.Duration { return 0 }

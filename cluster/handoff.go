@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"granary.dev/granary/internal/ctxtime"
 )
 
 // handOff asks every grain that is now placed elsewhere to finish, release its ownership and stop. It counts them
@@ -40,11 +42,7 @@ func (a *activation) move(s *membership) bool {
 
 // stopOverdue stops the grains that have exceeded the drain timeout.
 func (n *Node) stopOverdue() {
-	t := time.NewTimer(n.cfg.DrainTimeout)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-n.membership.ctx.Done():
+	if ctxtime.Sleep(n.membership.ctx, n.cfg.DrainTimeout) != nil {
 		return
 	}
 	due := time.Since(n.epoch) - n.cfg.DrainTimeout

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -291,14 +292,11 @@ func (l *incarnation) reportHandoffs() {
 }
 
 func describe(v protocol.View) string {
-	out := ""
+	var out []string
 	for i := range v.Members {
 		if m := &v.Members[i]; m.State.Active() {
-			if out != "" {
-				out += " "
-			}
-			out += m.Name + "=" + string(m.State)
+			out = append(out, m.Name+"="+string(m.State))
 		}
 	}
-	return out
+	return strings.Join(out, " ")
 }

@@ -66,7 +66,7 @@ func newMembership(n *Node) (*membership, error) {
 	}
 	s := &membership{node: n, cfg: cfg, log: n.log, fingerprint: f, tables: protocol.NewTables(cfg.Table, cachedTables),
 		poke: make(chan struct{}, 1), drain: make(chan struct{}), left: make(chan struct{}),
-		started: make(chan error, 1), done: make(chan struct{}), stats: newProcessStats()}
+		started: make(chan error, 1), done: make(chan struct{}), stats: new(processStats)}
 	s.lease.Store(&protocol.Lease{})
 	return s, nil
 }
@@ -74,8 +74,8 @@ func newMembership(n *Node) (*membership, error) {
 // start opens the port for other nodes. It returns once this node is a member or, if it is routing-only, knows the
 // view.
 func (s *membership) start(ctx context.Context) error {
-	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout})
-	s.client.OnView(func(_ string, version int64) { s.observeVersion(version) })
+	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout,
+		OnView: func(_ string, version int64) { s.observeVersion(version) }})
 	var err error
 	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Database: s.cfg.Database, Logger: s.log, Handler: (*server)(s)})
 	if err != nil {

@@ -21,11 +21,6 @@ type processStats struct {
 	wasUnhealthy bool // at the last check
 }
 
-// CPUTime returns the CPU time that this process has used.
-func CPUTime() time.Duration { return cpuTime() }
-
-func newProcessStats() *processStats { return &processStats{} }
-
 // load returns the utilization of the CPUs available to this process, from 0 to 1, averaged over some seconds.
 func (v *processStats) load() float64 { return math.Float64frombits(v.loadBits.Load()) }
 
@@ -41,13 +36,13 @@ func (v *processStats) observeHealth(wrong bool) {
 func (v *processStats) run(ctx context.Context) {
 	t := time.NewTicker(vitalsEvery)
 	defer t.Stop()
-	at, used := time.Now(), cpuTime()
+	at, used := time.Now(), CPUTime()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-t.C:
-			u := cpuTime()
+			u := CPUTime()
 			v.sample(now.Sub(at), u-used)
 			at, used = now, u
 		}

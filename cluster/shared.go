@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -98,20 +99,11 @@ func (s *Shared) complete(name string, kinds map[string]*Kind) error {
 			return fmt.Errorf("%w: kind %q needs Request and Reply to be called from other nodes", ErrConfig, k.Name)
 		}
 	}
-	if s.Timing == (protocol.Timing{}) {
-		s.Timing = protocol.DefaultTiming()
-	}
-	if s.Table == (protocol.TableConfig{}) {
-		s.Table = protocol.DefaultTableConfig()
-	}
-	for _, d := range []struct {
-		at  *time.Duration
-		def time.Duration
-	}{{&s.Settle, 30 * time.Second}, {&s.CoolDown, 2 * time.Minute}, {&s.BalanceEvery, 5 * time.Second}} {
-		if *d.at == 0 {
-			*d.at = d.def
-		}
-	}
+	s.Timing = cmp.Or(s.Timing, protocol.DefaultTiming())
+	s.Table = cmp.Or(s.Table, protocol.DefaultTableConfig())
+	s.Settle = cmp.Or(s.Settle, 30*time.Second)
+	s.CoolDown = cmp.Or(s.CoolDown, 2*time.Minute)
+	s.BalanceEvery = cmp.Or(s.BalanceEvery, 5*time.Second)
 	if err := s.Timing.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}

@@ -35,7 +35,7 @@ func (id Identity) String() string {
 // [a-z][a-z0-9-]*, Tenant and ID hold visible ASCII without '/', and no part is
 // empty or too long. Errors wrap [ErrInvalidIdentity] and never repeat the value.
 func (id Identity) Validate() error {
-	if !validKind(id.Kind) {
+	if !ValidKind(id.Kind) {
 		return fmt.Errorf("%w: kind must be 1 to %d of a-z, 0-9 and '-', starting with a letter", ErrInvalidIdentity, MaxKindLength)
 	}
 	if !validPart(id.Tenant, MaxTenantLength) {
@@ -46,9 +46,6 @@ func (id Identity) Validate() error {
 	}
 	return nil
 }
-
-// ValidKind reports whether name may be the kind of an [Identity].
-func ValidKind(name string) bool { return validKind(name) }
 
 // Hash is XXH64 with seed 0 over [Identity.String]. It is part of the cluster's
 // contract: the partition of an identity follows from it. It does not allocate
@@ -63,7 +60,8 @@ func (id Identity) Hash() uint64 {
 	return xxhash.Sum64(b)
 }
 
-func validKind(s string) bool {
+// ValidKind reports whether s may be the kind of an [Identity].
+func ValidKind(s string) bool {
 	if s == "" || len(s) > MaxKindLength || s[0] < 'a' || s[0] > 'z' {
 		return false
 	}

@@ -94,9 +94,6 @@ func (n *Node) View() View { return n.view }
 // Phase tells where the node stands.
 func (n *Node) Phase() Phase { return n.phase }
 
-// Self is the node's id.
-func (n *Node) Self() NodeID { return n.cfg.Self }
-
 // Lease is what reads are decided by, see [MayRead]. A node that gives up what
 // it holds has none.
 func (n *Node) Lease() Lease {

@@ -294,8 +294,7 @@ func TestViewOfTheOtherNodeIsTold_A3(t *testing.T) {
 	h := &handler{}
 	h.view.Store(41)
 	n := serve(t, transport.ServerConfig{Handler: h})
-	c := dial(t, transport.Config{})
-	c.OnView(func(addr string, version int64) { views <- told{addr, version} })
+	c := dial(t, transport.Config{OnView: func(addr string, version int64) { views <- told{addr, version} }})
 	for _, version := range []int64{41, 42} {
 		h.view.Store(version)
 		for range 3 {

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -19,11 +18,15 @@ import (
 
 // Config configures a [Client]. Zero values mean the default.
 type Config struct {
-	Self   string       // id (name#boot) of this node, which others log; see [Client.SetSelf]
+	Self   string       // id (name#boot) of this node, which others log
 	TLS    *tls.Config  // of [TLSConfig]; nil: plain text, for loopback only
 	Logger *slog.Logger // nil: silent
 
 	Database Database // nil: any node is trusted
+
+	// OnView is called when a node tells a version of the view that it has not told on its
+	// connection. It must not block.
+	OnView func(addr string, version int64)
 
 	MaxInFlight int   // calls to one node that wait for a reply: 1024
 	MaxMessage  int   // bytes of a request or reply: 64 MiB
@@ -36,6 +39,9 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.OnView == nil {
+		c.OnView = func(string, int64) {}
 	}
 	c.MaxInFlight = orElse(c.MaxInFlight, defaultInFlight)
 	c.MaxMessage = orElse(c.MaxMessage, defaultMessage)
@@ -55,9 +61,6 @@ type Client struct {
 	backoff time.Duration // the longest; tests make it shorter
 	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	self   atomic.Pointer[string]
-	onView atomic.Pointer[func(addr string, version int64)]
-
 	mu      sync.RWMutex
 	peers   map[string]*peer
 	closed  bool
@@ -67,22 +70,12 @@ type Client struct {
 // NewClient makes a client. It connects to nobody until it is used.
 func NewClient(cfg Config) *Client {
 	cfg = cfg.withDefaults()
-	c := &Client{
+	return &Client{
 		cfg: cfg, logger: cfg.Logger, codec: newCodec(),
 		buffers: new(bufferPool), spare: new(pendings),
 		backoff: maxBackoff, dial: new(net.Dialer).DialContext, peers: map[string]*peer{},
 	}
-	c.SetSelf(cfg.Self)
-	return c
 }
-
-// SetSelf changes the id that this node gives when it connects. Connections
-// that are up keep the one they gave.
-func (c *Client) SetSelf(id string) { c.self.Store(&id) }
-
-// OnView sets what is called when a node tells a version of the view that it
-// has not told on its connection. f must not block.
-func (c *Client) OnView(f func(addr string, version int64)) { c.onView.Store(&f) }
 
 // Call sends a call to the node at addr and waits for its reply, at most until
 // ctx is over; the node is then told that nobody waits any more. It sets the
@@ -215,11 +208,4 @@ func (c *Client) Close() {
 		p.close(errClosed)
 	}
 	c.running.Wait()
-}
-
-// told passes on the version of the view that a node acts on.
-func (c *Client) told(addr string, version int64) {
-	if f := c.onView.Load(); f != nil {
-		(*f)(addr, version)
-	}
 }

@@ -23,7 +23,7 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx = metadata.AppendToOutgoingContext(ctx, callerKey, *c.self.Load())
+	ctx = metadata.AppendToOutgoingContext(ctx, callerKey, c.cfg.Self)
 	if db := c.cfg.Database; db != nil {
 		ctx = metadata.AppendToOutgoingContext(ctx, databaseKey, db.Token())
 	}
@@ -42,7 +42,7 @@ func (c *Client) open(ctx context.Context, p *peer) (*link, error) {
 	}
 	l := &link{
 		addr: p.addr, logger: c.logger, conn: conn, stream: stream, cancel: cancel,
-		onView: func(version int64) { c.told(p.addr, version) },
+		onView: func(version int64) { c.cfg.OnView(p.addr, version) },
 		ended:  p.ended, since: time.Now(), spare: c.spare,
 		out: newOutbox(c.buffers), waiting: map[uint64]*pending{},
 		limits: limits{

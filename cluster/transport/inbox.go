@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 
@@ -108,7 +109,6 @@ func decodePart(b []byte) (p part, err error) {
 // assembly puts a request or reply together that comes in parts.
 type assembly struct {
 	chunks [][]byte
-	size   int
 	rest   int64 // bytes still to come
 }
 
@@ -131,7 +131,6 @@ func (a *assembly) add(p part) (whole bool, err error) {
 // append fills chunks of partBytes, so that memory is in proportion to what
 // came even if it came byte by byte, and nothing large is ever copied at once.
 func (a *assembly) append(b []byte) {
-	a.size += len(b)
 	for len(b) > 0 {
 		last := len(a.chunks) - 1
 		if last < 0 || len(a.chunks[last]) == cap(a.chunks[last]) {
@@ -145,13 +144,7 @@ func (a *assembly) append(b []byte) {
 }
 
 // join gives the whole.
-func (a *assembly) join() []byte {
-	whole := make([]byte, 0, a.size)
-	for _, c := range a.chunks {
-		whole = append(whole, c...)
-	}
-	return whole
-}
+func (a *assembly) join() []byte { return bytes.Join(a.chunks, nil) }
 
 // sizeOf gives the size of a request or reply of which have bytes are here;
 // ok is false if what is said of the rest makes no sense or is above limit.

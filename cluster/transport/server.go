@@ -230,11 +230,3 @@ func deadline(now time.Time, remainingMicros int64) time.Time {
 	const most = int64(24 * time.Hour / time.Microsecond)
 	return now.Add(time.Duration(min(remainingMicros, most)) * time.Microsecond)
 }
-
-func (s *Server) ping(ctx context.Context, request *nodev1.PingRequest) (*nodev1.PingResponse, error) {
-	return s.cfg.Handler.Ping(ctx, request)
-}
-
-func (s *Server) admin(ctx context.Context, request *nodev1.AdminRequest) (*nodev1.AdminResponse, error) {
-	return s.cfg.Handler.Admin(ctx, request)
-}

@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"google.golang.org/grpc"
-
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 const (
@@ -18,15 +16,6 @@ const (
 	callerKey = "granary-node"
 )
 
-// service is what the description below calls.
-type service interface {
-	calls(grpc.ServerStream) error
-	ping(context.Context, *nodev1.PingRequest) (*nodev1.PingResponse, error)
-	admin(context.Context, *nodev1.AdminRequest) (*nodev1.AdminResponse, error)
-}
-
-var _ service = (*Server)(nil)
-
 // callsStream describes the stream of calls: CallBatch one way, ReplyBatch the other.
 func callsStream() grpc.StreamDesc {
 	return grpc.StreamDesc{
@@ -34,7 +23,7 @@ func callsStream() grpc.StreamDesc {
 		ServerStreams: true,
 		ClientStreams: true,
 		Handler: func(srv any, stream grpc.ServerStream) error {
-			return srv.(service).calls(stream)
+			return srv.(*Server).calls(stream)
 		},
 	}
 }
@@ -44,15 +33,15 @@ func callsStream() grpc.StreamDesc {
 func description() *grpc.ServiceDesc {
 	return &grpc.ServiceDesc{
 		ServiceName: serviceName,
-		HandlerType: (*service)(nil),
+		HandlerType: (*any)(nil),
 		Metadata:    "granary/node/v1/transport.proto",
 		Streams:     []grpc.StreamDesc{callsStream()},
 		Methods: []grpc.MethodDesc{
 			{MethodName: "Ping", Handler: func(srv any, ctx context.Context, dec func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
-				return unary(ctx, srv, pingMethod, dec, i, srv.(service).ping)
+				return unary(ctx, srv, pingMethod, dec, i, srv.(*Server).cfg.Handler.Ping)
 			}},
 			{MethodName: "Admin", Handler: func(srv any, ctx context.Context, dec func(any) error, i grpc.UnaryServerInterceptor) (any, error) {
-				return unary(ctx, srv, adminMethod, dec, i, srv.(service).admin)
+				return unary(ctx, srv, adminMethod, dec, i, srv.(*Server).cfg.Handler.Admin)
 			}},
 		},
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -206,10 +208,7 @@ func (s *session) close() {
 func (s *session) end() {
 	s.mu.Lock()
 	s.over = true
-	calls := make([]*incomingCall, 0, len(s.calls))
-	for _, c := range s.calls {
-		calls = append(calls, c)
-	}
+	calls := slices.Collect(maps.Values(s.calls))
 	s.mu.Unlock()
 	for _, c := range calls {
 		c.abandon()
