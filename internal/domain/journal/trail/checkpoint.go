@@ -86,8 +86,8 @@ func parseBody(c journal.Checkpoint) (body, error) {
 // signedBytes returns the message that a checkpoint's signature covers.
 func signedBytes(b []byte) []byte { return append([]byte("granary audit checkpoint 1\x00"), b...) }
 
-// hashOf is the hash of a checkpoint, which the next one names.
-func hashOf(c journal.Checkpoint) []byte {
+// HashOf is the hash of a checkpoint, which the next one names.
+func HashOf(c journal.Checkpoint) []byte {
 	b := []byte("granary audit checkpoint link 1\x00")
 	b = journal.AppendField(b, c.Body)
 	b = journal.AppendField(b, c.KeyID)

@@ -49,9 +49,8 @@ type exporter struct {
 }
 
 func (x *exporter) put(i Item) error {
-	x.items++
-	if i.End != nil {
-		x.items--
+	if i.End == nil {
+		x.items++
 	}
 	return x.emit(i)
 }

@@ -55,11 +55,7 @@ func NewKeyPEM() ([]byte, error) {
 // signing keys, whose signatures remain valid.
 func ParseSigner(text []byte) (*Signer, error) {
 	s := &Signer{public: PublicKeys{}}
-	for rest := text; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		switch block.Type {
 		case "PRIVATE KEY":
 			k, err := x509.ParsePKCS8PrivateKey(block.Bytes)
@@ -87,11 +83,7 @@ func ParseSigner(text []byte) (*Signer, error) {
 // ParsePublicKeys reads one or more public keys (PEM).
 func ParsePublicKeys(text []byte) (PublicKeys, error) {
 	out := PublicKeys{}
-	for rest := text; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "PUBLIC KEY" {
 			return nil, fmt.Errorf("%w: unexpected block %q", ErrKey, block.Type)
 		}

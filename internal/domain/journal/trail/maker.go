@@ -97,7 +97,7 @@ func (m *Checkpointer) loadState(ctx context.Context, tenant string) (last journ
 	if err != nil {
 		return last, s, err
 	}
-	if len(page) == 0 || page[0].Number != head.Seq || !bytes.Equal(hashOf(page[0]), head.Hash) {
+	if len(page) == 0 || page[0].Number != head.Seq || !bytes.Equal(HashOf(page[0]), head.Hash) {
 		return last, s, fmt.Errorf("%w: checkpoint %d of tenant %s does not match its recorded hash", journal.ErrChain, head.Seq, tenant)
 	}
 	last = page[0]
@@ -163,7 +163,7 @@ func (m *Checkpointer) next(ctx context.Context, tenant string, last journal.Che
 	b := body{Tenant: tenant, Number: last.Number + 1, Time: m.now().Truncate(time.Microsecond), FullAt: before.fullAt,
 		Heads: changedHeads, Chains: len(all), Root: all.root(), Ended: ended, Base: max(r.base, before.base)}
 	if last.Number > 0 {
-		b.Prev = hashOf(last)
+		b.Prev = HashOf(last)
 	}
 	if b.Time.Before(before.time) {
 		b.Time = before.time // tolerate clock skew between nodes
@@ -182,7 +182,7 @@ func (m *Checkpointer) next(ctx context.Context, tenant string, last journal.Che
 		return c, false, err
 	}
 	c.Signature = m.Signer.sign(c.Body)
-	c.Hash = hashOf(c)
+	c.Hash = HashOf(c)
 	return c, true, nil
 }
 
@@ -319,6 +319,3 @@ func Last(ctx context.Context, s journal.AuditStore, tenant string) (c journal.C
 	}
 	return page[0], true, nil
 }
-
-// HashOf is the hash by which the next checkpoint names c.
-func HashOf(c journal.Checkpoint) []byte { return hashOf(c) }

@@ -217,7 +217,7 @@ func (m *Checkpointer) findExpiredCheckpoints(ctx context.Context, tenant string
 			case !b.Time.Before(before):
 				return full, false, nil
 			}
-			full, after, prev = b.FullAt, c.Number, hashOf(c)
+			full, after, prev = b.FullAt, c.Number, HashOf(c)
 		}
 		if len(page) < pageSize {
 			return full, false, nil

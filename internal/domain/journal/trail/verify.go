@@ -176,7 +176,7 @@ func (v *Verifier) checkpoint(c Checkpoint) {
 	v.report.Checkpoints++
 	full := journal.Checkpoint{Tenant: v.report.Tenant, Number: c.Number, Body: c.Body, KeyID: c.KeyID, Signature: c.Signature}
 	defer func() {
-		v.prev = hashOf(full)
+		v.prev = HashOf(full)
 		v.report.Last, v.report.LastHash = c.Number, v.prev
 		v.report.hashes[c.Number] = v.prev
 	}()
