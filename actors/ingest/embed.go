@@ -256,10 +256,8 @@ func (j *Job) awaitRateLimit(ctx context.Context) error {
 	if j.Pipeline.Meters == nil || j.prepaid {
 		return nil
 	}
-	if j.watch != nil {
-		j.watch.stop()
-		defer j.watch.start()
-	}
+	j.watch.stop()
+	defer j.watch.start()
 	return j.Pipeline.Meters.Wait(ctx, j.Scope.Tenant, tenant.MeterVectors, func(until time.Time) {
 		s := &StageReport{RunID: j.id(), State: kb.StateEmbedding, Fraction: j.fraction}
 		if !until.IsZero() {

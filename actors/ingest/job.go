@@ -137,10 +137,8 @@ func (j *Job) awaitDecision(ctx context.Context, decided <-chan bool) error {
 
 // acquireSlot waits for a slot. The wait is not counted as processing time.
 func (j *Job) acquireSlot(ctx context.Context, slots *sched.Scheduler, w sched.Work) (release func(), err error) {
-	if j.watch != nil {
-		j.watch.stop()
-		defer j.watch.start()
-	}
+	j.watch.stop()
+	defer j.watch.start()
 	return slots.Acquire(ctx, j.Scope.Tenant, j.KB, j.MaxSlots, w)
 }
 

@@ -71,7 +71,7 @@ func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 			return
 		}
 	}
-	size := min(wire.PageSize(r.GetPageSize(), 200), 200)
+	size := wire.PageSize(r.GetPageSize(), 200)
 	var page []int64
 	next := ""
 	for _, mark := range slices.Backward(ev.kb.Evaluation.Feedback()) {

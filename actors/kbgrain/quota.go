@@ -285,7 +285,7 @@ func (q *storageQuota) checkUpload(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 
 // refuseUpload refuses an upload, unless its idempotency key is known: then the write has a stored reply.
 func (q *storageQuota) refuseUpload(c grain.Call, m *nodev1.KnowledgeBaseCall, err error) {
-	if _, ok := errors.AsType[*kb.Error](err); !ok || !kb.Is(err, kb.ReasonStorageLimit) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
+	if !kb.Is(err, kb.ReasonStorageLimit) && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
 		c.Reply(nil, err)
 		return
 	}

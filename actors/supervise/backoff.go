@@ -8,23 +8,15 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Defaults of [Backoff], used where a field is zero.
-const (
-	DefaultInitial    = time.Second
-	DefaultMax        = 5 * time.Minute
-	DefaultFactor     = 2.0
-	DefaultResetAfter = 10 * time.Minute
-)
-
 // Backoff is a protoactor supervisor strategy with exponential backoff. The delay before restart n is
 // Initial × Factorⁿ⁻¹, capped at Max, minus a random fraction of up to Jitter. Do not change the fields
 // after the first use. A Backoff serves one parent, as the HandleFailure of the actor or of its props.
 type Backoff struct {
-	Initial    time.Duration // delay before the first restart, without jitter; default 1 s
-	Max        time.Duration // longest delay; default 5 min
-	Factor     float64       // growth per failure, at least 1; default 2
+	Initial    time.Duration // delay before the first restart, without jitter
+	Max        time.Duration // longest delay
+	Factor     float64       // growth per failure, at least 1
 	Jitter     float64       // random fraction of the delay, from 0 (none) to 1 (full jitter)
-	ResetAfter time.Duration // time without a failure that resets the count; default 10 min
+	ResetAfter time.Duration // time without a failure that resets the count
 	MaxRetries int           // restarts before the child is stopped; 0 stops it at its first failure
 
 	// OnRetry is called on the parent's goroutine for a failure that will be retried. Failures are
@@ -46,7 +38,7 @@ func (b *Backoff) HandleFailure(_ *actor.ActorSystem, supervisor actor.Superviso
 	rs *actor.RestartStatistics, reason, _ any,
 ) {
 	// The child's own statistics count the failures, so no state remains here when it ends.
-	if last := rs.FailureCount(); last > 0 && rs.NumberOfFailures(b.resetAfter()+b.delay(last)) == 0 {
+	if last := rs.FailureCount(); last > 0 && rs.NumberOfFailures(b.ResetAfter+b.delay(last)) == 0 {
 		rs.Reset()
 	}
 	rs.Fail()
@@ -113,30 +105,16 @@ func (b *Backoff) scheduleRestart(delay time.Duration, supervisor actor.Supervis
 
 // delay returns the delay after the nth failure, without jitter.
 func (b *Backoff) delay(failure int) time.Duration {
-	d, limit := orDefault(b.Initial, DefaultInitial), orDefault(b.Max, DefaultMax)
-	factor := b.Factor
-	if factor < 1 {
-		factor = DefaultFactor
-	}
-	grown := float64(d)
+	grown := float64(b.Initial)
 	for range failure - 1 {
-		if grown *= factor; grown >= float64(limit) {
-			return limit
+		if grown *= b.Factor; grown >= float64(b.Max) {
+			return b.Max
 		}
 	}
-	return min(time.Duration(grown), limit)
+	return min(time.Duration(grown), b.Max)
 }
 
 func (b *Backoff) jittered(d time.Duration) time.Duration {
 	share := min(max(b.Jitter, 0), 1) * rand.Float64()
 	return d - time.Duration(share*float64(d))
-}
-
-func (b *Backoff) resetAfter() time.Duration { return orDefault(b.ResetAfter, DefaultResetAfter) }
-
-func orDefault(d, def time.Duration) time.Duration {
-	if d <= 0 {
-		return def
-	}
-	return d
 }

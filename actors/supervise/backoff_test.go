@@ -115,7 +115,7 @@ func TestJitterSpreadsTheDelaysWithinItsShare(t *testing.T) {
 		var starts []time.Duration
 		w := newWorld(&parent{
 			Backoff: &supervise.Backoff{
-				Initial: time.Second, Factor: 1, Jitter: 0.5, MaxRetries: 200,
+				Initial: time.Second, Max: time.Minute, Factor: 1, ResetAfter: time.Hour, Jitter: 0.5, MaxRetries: 200,
 				OnRetry: func(_ *actor.PID, _ int, d time.Duration, _ any) { delays = append(delays, d) },
 			},
 			child: failing(&starts, time.Now()),
@@ -139,7 +139,7 @@ func TestTheCountStartsAnewAfterAGoodStretch(t *testing.T) {
 		var failures []int
 		gaveUp := 0
 		b := &supervise.Backoff{
-			Initial: time.Second, Factor: 2, ResetAfter: time.Minute, MaxRetries: 2,
+			Initial: time.Second, Max: time.Minute, Factor: 2, ResetAfter: time.Minute, MaxRetries: 2,
 			OnRetry:  func(_ *actor.PID, failure int, _ time.Duration, _ any) { failures = append(failures, failure) },
 			OnGiveUp: func(*actor.PID, any) { gaveUp++ },
 		}
@@ -182,7 +182,7 @@ func TestNoRetriesMeansStopAtTheFirstFailure(t *testing.T) {
 func TestAParentWaitsForNothingWhileAChildIsDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var starts []time.Duration
-		p := &parent{Backoff: &supervise.Backoff{Initial: time.Hour, MaxRetries: 3}, child: failing(&starts, time.Now())}
+		p := &parent{Backoff: &supervise.Backoff{Initial: time.Hour, Max: time.Hour, MaxRetries: 3}, child: failing(&starts, time.Now())}
 		w := newWorld(p)
 		synctest.Wait()
 		began := time.Now()
@@ -199,7 +199,7 @@ func TestAParentWaitsForNothingWhileAChildIsDelayed(t *testing.T) {
 func TestCloseLeavesNoRestartBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var starts []time.Duration
-		b := &supervise.Backoff{Initial: time.Minute, MaxRetries: 3}
+		b := &supervise.Backoff{Initial: time.Minute, Max: time.Minute, MaxRetries: 3}
 		w := newWorld(&parent{Backoff: b, child: failing(&starts, time.Now())})
 		synctest.Wait()
 		reply := make(chan *actor.PID, 1)

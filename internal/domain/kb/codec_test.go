@@ -222,7 +222,6 @@ func FuzzRestoreNeverPanics_INV12(f *testing.F) {
 		for d := range k.Documents.All {
 			_, _ = k.Documents.Start(d.ID, "attempt")
 			_, _ = k.Reprocess(d.ID, nil)
-			_ = d.Due(time.Time{})
 			kb.GarbageBetween(d, nil)
 		}
 		k.Documents.Pause()

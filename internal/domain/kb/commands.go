@@ -247,17 +247,6 @@ func (k *KB) Reprocess(id string, chunking *settings.ChunkingConfig) ([]Event, e
 		Types: d.Types, Source: d.Source, Origin: d.Origin, OnDuplicate: d.OnDuplicate, Chunking: chunking, ExpireAt: d.ExpireAt, Date: d.Date}}, nil
 }
 
-// Renew decides a server-initiated reprocessing, which does not restart the retention period.
-func (k *KB) Renew(id string) ([]Event, error) {
-	events, err := k.Reprocess(id, nil)
-	for _, e := range events {
-		if added, ok := e.(*DocumentAdded); ok {
-			added.Renewed = true
-		}
-	}
-	return events, err
-}
-
 // Cancel decides the cancellation of a pending version.
 func (k *KB) Cancel(id string) ([]Event, error) {
 	d, err := k.Find(id)

@@ -202,9 +202,6 @@ func (cs *Connectors) checkRun(site string, run int64) error {
 
 // BeginRun is [Connectors.BeginSiteRun] for a run that a caller requests.
 func (cs *Connectors) BeginRun(id string, r RunRequest, incremental bool, now time.Time) ([]Event, error) {
-	if _, err := cs.Find(id); err != nil {
-		return nil, err
-	}
 	events, err := cs.BeginSiteRun(id, r, now)
 	for _, e := range events {
 		e.(*ConnectorRunBegun).All = !incremental

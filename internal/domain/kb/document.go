@@ -201,11 +201,6 @@ func (d *Document) clone() *Document {
 	return &c
 }
 
-// Due reports whether a run should start now.
-func (d *Document) Due(now time.Time) bool {
-	return d.State.Pending() && !d.RetryAt.After(now)
-}
-
 // cloneOrNil returns a copy of m, or nil if m is empty.
 func cloneOrNil[M ~map[K]V, K comparable, V any](m M) M {
 	if len(m) == 0 {

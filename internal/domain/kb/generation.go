@@ -91,9 +91,6 @@ func (d *Document) hasVectors() bool {
 	return d != nil && d.State != StateDeleting && d.Live != nil && d.Live.Embedded && d.Live.Chunks > 0
 }
 
-// Unbuilt reports whether the generation that is being built lacks a document.
-func (d *Document) Unbuilt() bool { return d.hasVectors() && d.Next == nil }
-
 // HasStaleVectors reports whether the document's vectors belong to another model or vector store, so that
 // it must be embedded again.
 func (d *Document) HasStaleVectors(model, vectors string) bool {

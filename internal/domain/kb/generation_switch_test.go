@@ -28,7 +28,7 @@ func applyAll(t *testing.T, k *KB, prepared *PreparedSwitch, events ...Event) (a
 func reindexAll(t *testing.T, k *KB, model string) {
 	events, _ := k.Generations.Rebuild(Generation{Model: model}, k.Model())
 	applyAll(t, k, nil, events...)
-	for d := range k.Documents.Where((*Document).Unbuilt) {
+	for d := range k.Documents.Where(func(d *Document) bool { return d.hasVectors() && d.Next == nil }) {
 		live := *d.Live
 		live.Attempt, live.Model, live.Chunks = model+d.ID, model, 1+int(d.CreatedSeq%7)
 		if live.MediaType = "text/plain"; d.CreatedSeq%97 == 0 {

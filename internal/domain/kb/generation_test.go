@@ -122,7 +122,7 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 	if b := w.k.Generations.Building(); b == nil || b.Model != "n" || !b.Hold || w.k.Generations.Serving().ID != 1 {
 		t.Errorf("after the rollback %s is being built", image(t, b))
 	}
-	if d := w.k.Document("b"); !d.Unbuilt() || w.k.Document("a").Unbuilt() {
+	if d := w.k.Document("b"); d.Live == nil || !d.Live.Embedded || d.Next != nil || w.k.Document("a").Next == nil {
 		t.Errorf("the newer generation has %s", image(t, d))
 	}
 	w.do(w.k.Generations.CancelBuild(true))

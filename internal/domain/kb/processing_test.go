@@ -46,7 +46,7 @@ func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 			}
 			break
 		}
-		if d.Due(d.RetryAt.Add(-1)) || !d.Due(d.RetryAt) || d.Error.Reason != "RATE" || d.Failures != n {
+		if !d.State.Pending() || d.Error.Reason != "RATE" || d.Failures != n {
 			t.Errorf("failure %d: %s", n, image(t, d))
 		}
 		waited += d.RetryAt.Sub(w.now.Add(-time.Second)) // apply moved the clock on by one second
