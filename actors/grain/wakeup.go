@@ -51,11 +51,3 @@ func (c *Core) DropWakeup() {
 		c.Flush()
 	}
 }
-
-// Earliest returns the earlier of two due times. The zero time means never.
-func Earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}

@@ -38,14 +38,11 @@ func (g *kbGrain) NextDue() time.Time {
 		return time.Time{}
 	}
 	next := g.kb.Documents.NextExpiry()
-	others := []time.Time{g.kb.Connectors.NextRun(), g.kb.Generations.OrphanSweepDue(), g.kb.Versions.ExpiryDue(), g.kb.IdleUntil(g.lastUse)}
-	if previous := g.kb.Generations.Former(); previous != nil {
-		others = append(others, previous.Until)
+	for _, at := range []time.Time{g.kb.Connectors.NextRun(), g.kb.Generations.OrphanSweepDue(), g.kb.Versions.ExpiryDue(), g.kb.IdleUntil(g.lastUse)} {
+		next = kb.Earliest(next, at)
 	}
-	for _, at := range others {
-		if next.IsZero() || !at.IsZero() && at.Before(next) {
-			next = at
-		}
+	if previous := g.kb.Generations.Former(); previous != nil {
+		next = kb.Earliest(next, previous.Until)
 	}
 	return next
 }

@@ -105,9 +105,8 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 		return
 	}
 	w.SetCounters = append(w.SetCounters, s.addFileUsage(size))
-	if fs := g.ensureFileWork(); !f.ExpireAt.IsZero() && (fs.earliestExpiry.IsZero() || f.ExpireAt.Before(fs.earliestExpiry)) {
-		fs.earliestExpiry = f.ExpireAt
-	}
+	fs := g.ensureFileWork()
+	fs.earliestExpiry = kb.Earliest(fs.earliestExpiry, f.ExpireAt)
 	g.Flush()
 }
 

@@ -199,5 +199,5 @@ func (g *tenantGrain) NextDue() time.Time {
 	if g.tenant == nil {
 		return time.Time{}
 	}
-	return grain.Earliest(grain.Earliest(g.tenant.PurgeAt(), g.tenant.FilesDue()), g.deliveries.NextDue())
+	return kb.Earliest(kb.Earliest(g.tenant.PurgeAt(), g.tenant.FilesDue()), g.deliveries.NextDue())
 }

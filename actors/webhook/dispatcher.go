@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
@@ -85,11 +84,11 @@ func (d *Dispatcher) Dispatch() {
 			continue
 		}
 		if at := o.due(); at.IsZero() || at.After(now) {
-			next = grain.Earliest(next, at)
+			next = kb.Earliest(next, at)
 			continue
 		}
 		if d.cfg.IsPaused() {
-			next = grain.Earliest(next, now.Add(pausePoll))
+			next = kb.Earliest(next, now.Add(pausePoll))
 			continue
 		}
 		d.startBatch(w, o)
@@ -118,7 +117,7 @@ func (d *Dispatcher) NextDue() (at time.Time) {
 	}
 	for _, w := range d.host.Tenant().Webhooks() {
 		if o := d.outboxes[w.ID]; o != nil && w.Disabled == "" {
-			at = grain.Earliest(at, o.due())
+			at = kb.Earliest(at, o.due())
 		}
 	}
 	return at

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // An outbox tracks what one webhook has yet to receive. The events are in the journals, so the outbox
@@ -215,12 +215,12 @@ func (o *outbox) rewind(name string, since time.Time) {
 func (o *outbox) due() time.Time {
 	var at time.Time
 	for _, r := range o.retries {
-		at = grain.Earliest(at, r.due)
+		at = kb.Earliest(at, r.due)
 	}
 	if len(o.retries) < maxRetries {
 		for _, f := range o.feeds {
 			if f.open {
-				at = grain.Earliest(at, cmp.Or(f.notBefore, time.Unix(1, 0)))
+				at = kb.Earliest(at, cmp.Or(f.notBefore, time.Unix(1, 0)))
 			}
 		}
 	}

@@ -97,9 +97,7 @@ func (s *Connector) Next() time.Time {
 // NextRun is when the schedule of any site begins a run; zero means never.
 func (cs *Connectors) NextRun() (next time.Time) {
 	for _, s := range cs.list {
-		if at := s.Next(); !at.IsZero() && (next.IsZero() || at.Before(next)) {
-			next = at
-		}
+		next = Earliest(next, s.Next())
 	}
 	return next
 }

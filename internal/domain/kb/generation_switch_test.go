@@ -136,7 +136,7 @@ func TestPagesKnowTheirNextExpiry_I3_N5(t *testing.T) {
 		var want time.Time
 		for d := range k.Documents.View().Scan {
 			if d.State != StateDeleting {
-				want = earlierExpiry(want, k.Documents.retention.ExpiryOf(d))
+				want = Earliest(want, k.Documents.retention.ExpiryOf(d))
 			}
 		}
 		if got := k.Documents.NextExpiry(); !got.Equal(want) || len(k.Documents.Expire(want, 5)) == 0 || len(k.Documents.Expire(want.Add(-1), 5)) > 0 {

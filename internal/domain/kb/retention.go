@@ -68,13 +68,13 @@ func (r Retention) expiryOf(b expiryBasis) time.Time {
 	case r.MaxAge == 0 || !b.valid:
 		return b.expireAt
 	case r.From == FromLastVersion:
-		return earlierExpiry(b.expireAt, b.versionAt.Add(r.MaxAge))
+		return Earliest(b.expireAt, b.versionAt.Add(r.MaxAge))
 	}
-	return earlierExpiry(b.expireAt, b.created.Add(r.MaxAge))
+	return Earliest(b.expireAt, b.created.Add(r.MaxAge))
 }
 
-// earlierExpiry returns the earlier of two times, of which zero means never.
-func earlierExpiry(a, b time.Time) time.Time {
+// Earliest returns the earlier of two due times. The zero time means never.
+func Earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
@@ -106,7 +106,7 @@ func (ds *Documents) NextExpiry() time.Time {
 	if ds.nextExpiry == nil {
 		var next time.Time
 		for _, p := range ds.table.pages {
-			next = earlierExpiry(next, ds.retention.expiryOf(p.earliest))
+			next = Earliest(next, ds.retention.expiryOf(p.earliest))
 		}
 		ds.nextExpiry = new(next)
 	}
@@ -150,7 +150,7 @@ func (ds *Documents) trackExpiry(old, now *Document) {
 		return
 	}
 	was, is := ds.retention.expiryOf(basisOf(old)), ds.retention.expiryOf(basisOf(now))
-	if next := ds.nextExpiry; next != nil && !was.Equal(is) && (was.Equal(*next) && !was.IsZero() || !earlierExpiry(*next, is).Equal(*next)) {
+	if next := ds.nextExpiry; next != nil && !was.Equal(is) && (was.Equal(*next) && !was.IsZero() || !Earliest(*next, is).Equal(*next)) {
 		ds.nextExpiry = nil
 	}
 }
@@ -186,7 +186,7 @@ func (b expiryBasis) min(o expiryBasis) expiryBasis {
 	if o.valid && o.versionAt.Before(b.versionAt) {
 		b.versionAt = o.versionAt
 	}
-	b.expireAt = earlierExpiry(b.expireAt, o.expireAt)
+	b.expireAt = Earliest(b.expireAt, o.expireAt)
 	return b
 }
 

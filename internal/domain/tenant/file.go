@@ -118,9 +118,7 @@ func (t *Tenant) FilesDue() time.Time { return t.filesDue }
 func (t *Tenant) applyFile(seq int64, e kb.Event) bool {
 	switch e := e.(type) {
 	case *FileAdded:
-		if !e.ExpireAt.IsZero() && (t.filesDue.IsZero() || e.ExpireAt.Before(t.filesDue)) {
-			t.filesDue = e.ExpireAt
-		}
+		t.filesDue = kb.Earliest(t.filesDue, e.ExpireAt)
 	case *FileDeleteRequested:
 		f := e.DeletingFile
 		f.Seq = seq
