@@ -262,3 +262,12 @@ func (c *Core) StateHash() string {
 	}
 	return string(c.hash)
 }
+
+// NotifyAll empties a list of callbacks and then calls each. A callback may add to the list.
+func NotifyAll(list *[]func(error), err error) {
+	waiting := *list
+	*list = nil
+	for _, f := range waiting {
+		f(err)
+	}
+}

@@ -141,11 +141,7 @@ func (c *Core) onVerified(m *verifiedMsg) bool {
 		}
 	}
 	if c.reads == r && c.HasReadLease() {
-		waiting := r.waiting
-		r.waiting = nil
-		for _, f := range waiting {
-			f(nil)
-		}
+		NotifyAll(&r.waiting, nil)
 	}
 	c.startVerify()
 	return true

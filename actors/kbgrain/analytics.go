@@ -48,10 +48,8 @@ func (l *searchLog) checkWritable(ctx context.Context, fence journal.Fence) erro
 		return kb.UpgradeUnfinished() // the previous release would not erase the log
 	case l.cfg.Full():
 		return kb.StoreFullError()
-	case l.cfg.SingleNode:
-		return nil
 	}
-	return l.cfg.Store.Verify(ctx, fence)
+	return l.cfg.VerifyFence(ctx, fence)
 }
 
 // save stores the unsaved counts and calls done, even on failure: counts are no reason to keep a grain active.

@@ -155,10 +155,10 @@ func (c *collector) listLeftovers(ctx context.Context, scope journal.Scope, keep
 			garbage.Attempts = append(garbage.Attempts, a.ID)
 		}
 	}
-	if garbage.Blobs, err = c.listSources(ctx); err != nil || c.cfg.SingleNode {
+	if garbage.Blobs, err = c.listSources(ctx); err != nil {
 		return garbage, err
 	}
 	// The list is valid only if this activation was the owner throughout. Otherwise it may include
 	// the next owner's data.
-	return garbage, c.cfg.Store.Verify(ctx, fence)
+	return garbage, c.cfg.VerifyFence(ctx, fence)
 }

@@ -140,7 +140,7 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 		return kb.AddRequest{}, err
 	}
 	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
-	return g.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
+	return g.work.quota.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
 		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: onDuplicate(spec.GetOnDuplicate()),
 		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(), Access: access,
 		Date: wire.TimeOf(spec.GetDocumentTime()),
@@ -149,9 +149,9 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 }
 
 // completeRequest fills in a new id and the current time, limits and storage format.
-func (g *kbGrain) completeRequest(q kb.AddRequest) kb.AddRequest {
-	q.NewID, q.Limits, q.Now, q.Granted, q.Format = uuid.Must(uuid.NewV7()).String(), g.work.settings.limits(), g.cfg.Now(), g.grant.available(g.kb), g.cfg.Format()
-	return q
+func (q *storageQuota) completeRequest(r kb.AddRequest) kb.AddRequest {
+	r.NewID, r.Limits, r.Now, r.Granted, r.Format = uuid.Must(uuid.NewV7()).String(), q.settings.limits(), q.cfg.Now(), q.available(), q.cfg.Format()
+	return r
 }
 
 func onDuplicate(v granaryv1.OnDuplicate) kb.OnDuplicate {

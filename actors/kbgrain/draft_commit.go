@@ -171,7 +171,7 @@ func (g *kbGrain) judgeDraft(sources []*kb.DraftSource) (*drafts.DryRun, error) 
 func (g *kbGrain) draftAdditions(sources []*kb.DraftSource, override settings.ChunkingConfig) ([]kb.AddRequest, error) {
 	out := make([]kb.AddRequest, len(sources))
 	for i, s := range sources {
-		if out[i] = g.completeRequest(s.Request()); override == (settings.ChunkingConfig{}) {
+		if out[i] = g.work.quota.completeRequest(s.Request()); override == (settings.ChunkingConfig{}) {
 			continue
 		}
 		c := drafts.OverrideChunking(s.Chunking, override)

@@ -37,7 +37,7 @@ type draftTask func(context.Context, drafts.Session) (*nodev1.KnowledgeBaseReply
 // open returns the draft manager of this activation.
 func (s *draftSessions) open() *drafts.Manager {
 	if s.manager == nil || s.manager.Context().Err() != nil {
-		s.manager = drafts.NewManager(s.tasks.context(), s.cfg.Drafts, s.ID(), s.scope())
+		s.manager = drafts.NewManager(s.tasks.ctx, s.cfg.Drafts, s.ID(), s.scope())
 	}
 	return s.manager
 }

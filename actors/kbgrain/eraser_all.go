@@ -102,8 +102,8 @@ func (e *eraser) newRemoval() func(context.Context) error {
 		}
 		// The store's list also has sources that no document refers to: those held by an export or left by a crash.
 		blobs, err := e.collector.listSources(ctx)
-		if err == nil && !e.cfg.SingleNode {
-			err = e.cfg.Store.Verify(ctx, fence) // otherwise the list may include the next owner's sources
+		if err == nil {
+			err = e.cfg.VerifyFence(ctx, fence) // otherwise the list may include the next owner's sources
 		}
 		if err != nil {
 			return err

@@ -219,13 +219,7 @@ func (b *base) askTenant(m *nodev1.TenantCall) (*nodev1.TenantReply, error) {
 // committed, so that no caller sees a change that could still be lost.
 func (b *base) reply(c grain.Call, r *nodev1.KnowledgeBaseReply) {
 	r.Revision = b.Head()
-	b.AfterCommitted(func(err error) {
-		if err != nil {
-			c.Reply(nil, err)
-			return
-		}
-		c.Reply(r, nil)
-	})
+	b.AfterCommitted(grain.OrReply(c, func() { c.Reply(r, nil) }))
 }
 
 // readAsync replies with the result of a store read. The read runs off the mailbox, once everything decided

@@ -303,9 +303,7 @@ func (q *storageQuota) refuseUpload(c grain.Call, m *nodev1.KnowledgeBaseCall, e
 		case err != nil:
 			c.Reply(nil, grain.ReadError())
 		case known:
-			done := wire.DoneReply()
-			done.Revision = revision
-			c.Reply(done, nil)
+			c.Reply(doneAt(revision), nil)
 		default:
 			refusal.Revision = revision
 			c.Reply(refusal, nil)

@@ -153,7 +153,7 @@ func (r *rebuilder) startBuilds() (waiting int) {
 		if waiting == 0 {
 			return 0
 		}
-		ctx, cancel := context.WithCancel(r.tasks.context())
+		ctx, cancel := context.WithCancel(r.tasks.ctx)
 		permit := r.cfg.Permits.TryAcquire(r.permitKey(), sched.Requester{KB: r.ID().ID}, kb.PendingReindex, r.settings.maxRuns(), cancel)
 		if permit == nil {
 			cancel()

@@ -102,10 +102,8 @@ func laneOf(w *grain.Write) ingest.Lane {
 // applyEvent stops and queues runs as a committed event requires, and counts their outcomes.
 func (r *runner) applyEvent(ctx actor.Context, e kb.Event, lane ingest.Lane) {
 	switch e := e.(type) {
-	case *kb.DocumentAdded:
-		r.requeue(ctx, e.ID, lane)
-	case *kb.DocumentPaused:
-		r.requeue(ctx, e.ID, lane)
+	case *kb.DocumentAdded, *kb.DocumentPaused:
+		r.requeue(ctx, kb.Subject(e), lane)
 	case *kb.DocumentRetried:
 		r.cfg.counts.retried.Add(1)
 		r.requeue(ctx, e.ID, lane)
@@ -115,12 +113,8 @@ func (r *runner) applyEvent(ctx actor.Context, e kb.Event, lane ingest.Lane) {
 	case *kb.DocumentFailed:
 		r.cfg.counts.failed.Add(1)
 		r.stop(ctx, e.ID)
-	case *kb.DocumentCancelled:
-		r.stop(ctx, e.ID)
-	case *kb.DocumentUnchanged:
-		r.stop(ctx, e.ID)
-	case *kb.DocumentDeleteRequested:
-		r.stop(ctx, e.ID)
+	case *kb.DocumentCancelled, *kb.DocumentUnchanged, *kb.DocumentDeleteRequested:
+		r.stop(ctx, kb.Subject(e))
 	}
 }
 

@@ -91,7 +91,7 @@ func (b *batcher) isFilling(n kb.PendingStage) bool {
 // start begins a batch with the first documents of a queue. It returns false if there is no permit.
 func (b *batcher) start(n kb.PendingStage) bool {
 	r, run := b.runner, &batchRun{stage: n}
-	run.ctx, run.cancel = context.WithCancel(r.tasks.context())
+	run.ctx, run.cancel = context.WithCancel(r.tasks.ctx)
 	if run.permit = r.acquirePermit(n, run.cancel); run.permit == nil {
 		run.cancel()
 		return false

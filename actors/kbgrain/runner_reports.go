@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
@@ -191,11 +189,7 @@ func (r *runner) fail(m *ingest.FailedReport) {
 
 // receiveMembers decides whether files of an archive become documents. The archive's run waits for the decision.
 func (r *runner) receiveMembers(m *ingest.MembersReport) {
-	events, err := r.kb.AddMembers(m.Doc, m.Version, m.Attempt, m.Members, func(q kb.AddRequest) kb.AddRequest {
-		q.NewID, q.Limits, q.Now = uuid.Must(uuid.NewV7()).String(), r.settings.limits(), r.cfg.Now()
-		q.Granted, q.Format = r.quota.available(), r.cfg.Format()
-		return q
-	})
+	events, err := r.kb.AddMembers(m.Doc, m.Version, m.Attempt, m.Members, r.quota.completeRequest)
 	if short, ok := errors.AsType[*kb.AllotmentShortfall](err); ok {
 		r.quota.request(short.More, func(err error) {
 			switch c := r.children[m.Doc]; {

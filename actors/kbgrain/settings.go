@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
@@ -136,21 +137,12 @@ func (s *tenantSettings) receive(m *settingsMsg) {
 		s.Log().Warn("failed to read the tenant's settings", "error", m.err)
 	}
 	if s.current == nil {
-		s.notifyAll(kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second))
+		grain.NotifyAll(&s.waiting, kb.Errorf(kb.CodeUnavailable, kb.ReasonUnavailable, "the tenant's settings cannot be read; try again").After(time.Second))
 		s.tasks.wakeAt(s.cfg.Now().Add(settingsRetry)) // an immediate wake-up would fetch in a busy loop
 		return
 	}
-	s.notifyAll(nil)
+	grain.NotifyAll(&s.waiting, nil)
 	s.Tell(&wakeMsg{})
-}
-
-// notifyAll resumes the waiters, or fails them with err.
-func (s *tenantSettings) notifyAll(err error) {
-	waiting := s.waiting
-	s.waiting = nil
-	for _, f := range waiting {
-		f(err)
-	}
 }
 
 // set stores settings, unless newer ones are cached.

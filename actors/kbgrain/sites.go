@@ -76,7 +76,7 @@ func (s *siteSyncs) start(site *kb.Connector, run *kb.ConnectorRun) {
 }
 
 func (s *siteSyncs) newRun(site *kb.Connector, run *kb.ConnectorRun) *sourcesync.Run {
-	return sourcesync.NewRun(s.tasks.context(), s.cfg.Sites, s.ID(), s.kb, site, run, s.Tell)
+	return sourcesync.NewRun(s.tasks.ctx, s.cfg.Sites, s.ID(), s.kb, site, run, s.Tell)
 }
 
 // stop cancels a site's sync. If the site still exists, the sync later restarts from the beginning.

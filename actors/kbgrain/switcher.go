@@ -3,6 +3,7 @@ package kbgrain
 import (
 	"context"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
 )
 
@@ -32,7 +33,7 @@ func (s *switcher) mustWait(events []kb.Event, decideAgain func(error)) bool {
 		return nil
 	}, func(error) {
 		s.prepared = prepared
-		s.notifyAll(nil)
+		grain.NotifyAll(&s.waiting, nil)
 		s.prepared = nil
 	})
 	return true
@@ -50,12 +51,4 @@ func (s *switcher) record(events []kb.Event, decideAgain func()) bool {
 	}
 	s.host.record(events, nil)
 	return true
-}
-
-func (s *switcher) notifyAll(err error) {
-	waiting := s.waiting
-	s.waiting = nil
-	for _, f := range waiting {
-		f(err)
-	}
 }

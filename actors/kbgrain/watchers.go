@@ -105,20 +105,18 @@ func (w *watchers) add(wt *watcher) {
 // tryReply replies to a watcher if there is anything new for it, and reports whether it did.
 func (w *watchers) tryReply(wt *watcher) bool {
 	after := wt.req.GetAfterRevision()
-	if after >= 0 && after < w.Committed() {
-		w.replyFromJournal(wt, after)
-		return true
-	}
-	if after < 0 {
+	switch {
+	case after < 0:
 		// The caller wants future events only. The first reply gives it the current position.
 		w.replyEmpty(wt)
-		return true
-	}
-	if wt.req.GetIncludeProgress() && len(w.visibleProgress(wt)) > 0 {
+	case after < w.Committed():
+		w.replyFromJournal(wt, after)
+	case wt.req.GetIncludeProgress() && len(w.visibleProgress(wt)) > 0:
 		w.replyEmpty(wt)
-		return true
+	default:
+		return false
 	}
-	return false
+	return true
 }
 
 // replyFromJournal reads a page of events off the mailbox and replies with it.

@@ -108,8 +108,8 @@ func (w *kbWork) failWaiting(err error) {
 	w.index.CancelPrepare(err)
 	w.revisions.failAll(err)
 	w.lookups.failAll(err)
-	w.switcher.notifyAll(err)
-	w.settings.notifyAll(err)
+	grain.NotifyAll(&w.switcher.waiting, err)
+	grain.NotifyAll(&w.settings.waiting, err)
 	w.quota.failAll(err)
 }
 
@@ -143,7 +143,7 @@ const (
 // tasks are cancelled when the activation ends.
 type tasks struct {
 	*base
-	ctx     context.Context
+	ctx     context.Context // ends with the kbWork
 	cancel  context.CancelFunc
 	pending int
 	alarm   *time.Timer // sends the next wakeMsg
@@ -157,9 +157,6 @@ type taskMsg struct {
 }
 
 func (t *tasks) idle() bool { return t.pending == 0 }
-
-// context returns a context that ends with the kbWork.
-func (t *tasks) context() context.Context { return t.ctx }
 
 // post runs f on the mailbox, unless the activation has ended. It is safe on any goroutine.
 func (t *tasks) post(f func()) { t.Tell(&taskMsg{owner: t, run: f}) }

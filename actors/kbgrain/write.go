@@ -109,13 +109,7 @@ func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d de
 	reply := d.reply()
 	reply.Revision = g.Head()
 	g.RecordReply(w, c, reply)
-	w.Answer = func(err error) {
-		if err != nil {
-			c.Reply(nil, err)
-			return
-		}
-		c.Reply(reply, nil)
-	}
+	w.Answer = grain.OrReply(c, func() { c.Reply(reply, nil) })
 	w.Done = func(err error) {
 		if err == nil && d.after != nil {
 			g.deferReply(func() { w.Answer(nil) }, d.after)

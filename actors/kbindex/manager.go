@@ -136,7 +136,7 @@ func (m *Manager) Drop() {
 	ix.clearCaches()
 	ix.cancelRenewal()
 	ix.close()
-	notifyAll(&ix.waiting, grain.TryAgain(retrieval.IndexRetry, "the index is being reloaded"))
+	grain.NotifyAll(&ix.waiting, grain.TryAgain(retrieval.IndexRetry, "the index is being reloaded"))
 }
 
 // Close drops all indexes and stops the checkpoint timer. The manager must not be used afterwards.
@@ -192,15 +192,6 @@ func (m *Manager) scope() journal.Scope {
 }
 
 func (m *Manager) servingModel() *models.Model { return m.cfg.Models.Of(m.host.State()) }
-
-// notifyAll empties a list of callbacks and then calls each. A callback may add to the list.
-func notifyAll(list *[]func(error), err error) {
-	waiting := *list
-	*list = nil
-	for _, f := range waiting {
-		f(err)
-	}
-}
 
 // unavailableError tells the caller to retry because an index failed to load.
 func unavailableError(what string) error {

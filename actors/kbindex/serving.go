@@ -144,7 +144,7 @@ func (m *Manager) activate(ix *index, l *loader) {
 	ix.invalidateResults()
 	ix.engine.Touch()
 	ix.ready = true
-	notifyAll(&ix.waiting, nil)
+	grain.NotifyAll(&ix.waiting, nil)
 	m.startRenewal(ix)
 	m.scheduleCheckpoint()
 	m.startBackfill()

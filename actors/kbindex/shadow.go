@@ -71,7 +71,7 @@ func (m *Manager) CancelPrepare(err error) {
 	} else {
 		s.ix.close()
 	}
-	notifyAll(&s.waiting, err)
+	grain.NotifyAll(&s.waiting, err)
 }
 
 // documentsIn returns the searchable documents as they will be when a generation serves.
@@ -126,7 +126,7 @@ func (m *Manager) finishShadow(ctx actor.Context, s *generationIndex, l *loader,
 		m.loadShadow(s)
 		return
 	}
-	notifyAll(&s.waiting, nil)
+	grain.NotifyAll(&s.waiting, nil)
 }
 
 // isBehind reports whether the index lacks the content of a document that has changed since the last round.
@@ -170,7 +170,7 @@ func (m *Manager) promoteShadow(done []*grain.Write) bool {
 	if !next.ready {
 		return true
 	}
-	notifyAll(&next.waiting, nil)
+	grain.NotifyAll(&next.waiting, nil)
 	m.startBackfill()
 	return true
 }

@@ -232,10 +232,8 @@ func (l *loader) recordLoaded(attempts iter.Seq2[string, string], h snapshotHead
 // explainAhead returns the error for a snapshot that is ahead of this activation's journal. Either a later
 // owner wrote it, or it is corrupt.
 func (l *loader) explainAhead(ctx context.Context) error {
-	if !l.cfg.SingleNode {
-		if err := l.cfg.Store.Verify(ctx, l.fence); err != nil {
-			return err
-		}
+	if err := l.cfg.VerifyFence(ctx, l.fence); err != nil {
+		return err
 	}
 	return fmt.Errorf("%w: the index is ahead of the journal", journal.ErrCorrupt)
 }

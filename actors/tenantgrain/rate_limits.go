@@ -155,7 +155,7 @@ func (l *rateLimits) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecord
 	}
 	w, err := l.EnqueueCounters(rateCounters(m, rec))
 	if err != nil {
-		r.wake(err)
+		grain.NotifyAll(&r.parked, err)
 		return
 	}
 	r.committing = true
@@ -164,17 +164,9 @@ func (l *rateLimits) reserve(m tenant.Meter, r *rateMeter, rec tenant.RateRecord
 		if err == nil {
 			r.rate.Committed(rec)
 		}
-		r.wake(err)
+		grain.NotifyAll(&r.parked, err)
 	}
 	l.Flush()
-}
-
-func (r *rateMeter) wake(err error) {
-	parked := r.parked
-	r.parked = nil
-	for _, f := range parked {
-		f(err)
-	}
 }
 
 // release releases tokens that were reserved but not leased, which the next owner would count
