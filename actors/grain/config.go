@@ -1,6 +1,7 @@
 package grain
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -108,4 +109,17 @@ func (c *Config) AskTenant(ctx context.Context, tenant string, m *nodev1.TenantC
 		return nil, wire.ErrorOf(e), nil
 	}
 	return reply, nil, nil
+}
+
+// AskKB makes an internal call to a knowledge base's grain. It returns a rejection as an error.
+func AskKB(ctx context.Context, asker Asker, tenant, id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+	defer cancel()
+	m.Header = InternalHeader(tenant)
+	r, err := asker.Ask(ctx, KindKB, tenant, id, m)
+	reply, ok := r.(*nodev1.KnowledgeBaseReply)
+	if err != nil || !ok {
+		return nil, cmp.Or(err, InternalError())
+	}
+	return reply, wire.ErrorOf(reply.GetError())
 }

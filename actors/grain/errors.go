@@ -1,6 +1,7 @@
 package grain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -22,8 +23,8 @@ func (ErrorCodec) Encode(err error) *nodev1.Error {
 	return wire.ErrorProto(err)
 }
 
-// Decode returns the *kb.Error that was encoded.
-func (ErrorCodec) Decode(e *nodev1.Error) error { return wire.ErrorOf(e) }
+// Decode returns the *kb.Error that was encoded. It is never nil, even for a malformed reply.
+func (ErrorCodec) Decode(e *nodev1.Error) error { return wire.ErrorOf(cmp.Or(e, &nodev1.Error{})) }
 
 // BusyError rejects a call because the grain's queue is full.
 func BusyError() error {

@@ -211,9 +211,7 @@ func (q *storageQuota) receive(m *storageMsg) bool {
 		// The reply is obsolete: a later statement may have given up some of what it grants.
 	default:
 		q.grant.known, q.grant.held = true, m.grant.GetGranted()
-		if e := m.grant.GetRefusal(); e != nil {
-			refusal, _ = errors.AsType[*kb.Error](wire.ErrorOf(e))
-		}
+		refusal, _ = errors.AsType[*kb.Error](wire.ErrorOf(m.grant.GetRefusal()))
 	}
 	// A refusal does not apply to waiters that arrived after the request, or that need less.
 	for i, w := range waiting {

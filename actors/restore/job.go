@@ -18,6 +18,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,9 +114,7 @@ func ask[Reply interface{ GetError() *nodev1.Error }](ctx context.Context, j *jo
 		message, err := j.Asker.Ask(callCtx, kind, j.tenant(), id, m)
 		cancel()
 		reply, _ := message.(Reply)
-		if err == nil && reply.GetError() != nil {
-			err = wire.ErrorOf(reply.GetError())
-		}
+		err = cmp.Or(err, wire.ErrorOf(reply.GetError()))
 		e, _ := errors.AsType[*kb.Error](err)
 		if e == nil || e.Code != kb.CodeUnavailable && e.Reason != kb.ReasonBusy || time.Since(start) > askPatience {
 			return reply, err

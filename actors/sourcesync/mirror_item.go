@@ -248,11 +248,8 @@ func (m *mirror) put(w *wanted, item connector.Item, blob *journal.BlobInfo) err
 	if blob == nil {
 		call.Header = m.header("")
 		reply, err := m.ask(m.ctx, call)
-		if err != nil {
+		if err := cmp.Or(err, wire.ErrorOf(reply.GetError())); err != nil {
 			return err
-		}
-		if reply.GetError() != nil {
-			return wire.ErrorOf(reply.GetError())
 		}
 		m.remember(w, reply.GetAddDocument(), false)
 		return nil

@@ -1,6 +1,7 @@
 package sourcesync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -217,10 +218,7 @@ func (r *Run) addBlob(blob, spanName string, m *nodev1.KnowledgeBaseCall) (*node
 	if reply.GetError() != nil || reply.GetAddDocument().GetDuplicate() {
 		_ = r.cfg.Blobs.DeleteBlob(r.ctx, r.scope.Tenant, blob) // on failure it is garbage-collected
 	}
-	if reply.GetError() != nil {
-		return nil, wire.ErrorOf(reply.GetError())
-	}
-	return reply.GetAddDocument(), nil
+	return reply.GetAddDocument(), wire.ErrorOf(reply.GetError())
 }
 
 // move asks the knowledge base to change a document's origin, and its name unless that is empty.
@@ -228,10 +226,7 @@ func (r *Run) move(d *kb.Document, to, name string) error {
 	m := &nodev1.MoveDocument{DocumentId: d.ID, Origin: to, DisplayName: name, Site: r.Site.ID, SiteRun: r.Number}
 	reply, err := r.ask(r.ctx, &nodev1.KnowledgeBaseCall{Header: r.header(fmt.Sprintf("%s/%d/%s/%s", r.Site.ID, r.Number, d.ID, to)),
 		Operation: &nodev1.KnowledgeBaseCall_MoveDocument{MoveDocument: m}})
-	if err == nil && reply.GetError() != nil {
-		err = wire.ErrorOf(reply.GetError())
-	}
-	return err
+	return cmp.Or(err, wire.ErrorOf(reply.GetError()))
 }
 
 func (r *Run) isUnreachable() bool {

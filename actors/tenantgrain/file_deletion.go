@@ -1,6 +1,7 @@
 package tenantgrain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -93,12 +94,9 @@ func (fs *fileWork) erase(ctx context.Context, f tenant.DeletingFile) error {
 	fs.askAll(ctx, users, func() *nodev1.KnowledgeBaseCall {
 		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DropFile{DropFile: &nodev1.DropFile{File: f.ID, Principal: f.By, Expired: f.Expired}}}
 	}, func(_ string, r *nodev1.KnowledgeBaseReply, err error) {
-		if e := r.GetError(); err == nil && e != nil {
-			err = wire.ErrorOf(e)
-		}
 		mu.Lock()
 		defer mu.Unlock()
-		failed = append(failed, err)
+		failed = append(failed, cmp.Or(err, wire.ErrorOf(r.GetError())))
 	})
 	if err := errors.Join(failed...); err != nil {
 		return err

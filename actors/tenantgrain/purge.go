@@ -7,7 +7,6 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
@@ -266,24 +265,11 @@ func (p *purger) purgePass(ctx context.Context) (left int, err error) {
 
 // purgeKnowledgeBase deletes a knowledge base and reports whether it is erased.
 func (p *purger) purgeKnowledgeBase(ctx context.Context, id string) (gone bool, err error) {
-	ask := func(m *nodev1.KnowledgeBaseCall) error {
-		ctx, cancel := context.WithTimeout(ctx, grain.AskTimeout)
-		defer cancel()
-		m.Header = grain.InternalHeader(p.ID().Tenant)
-		r, err := p.cfg.Asker.Ask(ctx, grain.KindKB, p.ID().Tenant, id, m)
-		if err != nil {
-			return err
-		}
-		if e := r.(*nodev1.KnowledgeBaseReply).GetError(); e != nil {
-			return wire.ErrorOf(e)
-		}
-		return nil
-	}
-	err = ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
+	_, err = grain.AskKB(ctx, p.cfg.Asker, p.ID().Tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}})
 	if err != nil && !kb.Is(err, kb.ReasonKnowledgeBaseNotFound) {
 		return false, err
 	}
-	err = ask(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Erased{Erased: &nodev1.CheckErased{}}})
+	_, err = grain.AskKB(ctx, p.cfg.Asker, p.ID().Tenant, id, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Erased{Erased: &nodev1.CheckErased{}}})
 	if kb.Is(err, kb.ReasonUnavailable) {
 		return false, nil
 	}

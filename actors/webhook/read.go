@@ -7,7 +7,6 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
-	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -31,24 +30,13 @@ func (b *batch) read(ctx context.Context, f *feedProgress, limit int) (*payloadP
 	if f.name == tenantFeed {
 		return b.readTenant(ctx, f, limit)
 	}
-	ctx, cancel := context.WithTimeout(ctx, grain.AskTimeout)
-	defer cancel()
 	q := &nodev1.ReadEvents{AfterRevision: f.after, Limit: int32(limit), IncludeDocuments: true}
 	if !f.since.IsZero() {
 		q.Since = timestamppb.New(f.since)
 	}
-	answer, err := b.cfg.Asker.Ask(ctx, grain.KindKB, b.tenant, f.name, &nodev1.KnowledgeBaseCall{
-		Header:    grain.InternalHeader(b.tenant),
-		Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: q}})
+	reply, err := grain.AskKB(ctx, b.cfg.Asker, b.tenant, f.name, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ReadEvents{ReadEvents: q}})
 	if err != nil {
 		return nil, err
-	}
-	reply, ok := answer.(*nodev1.KnowledgeBaseReply)
-	if !ok {
-		return nil, grain.InternalError()
-	}
-	if e := reply.GetError(); e != nil {
-		return nil, wire.ErrorOf(e)
 	}
 	got := reply.GetEvents()
 	page := &payloadPage{from: got.GetRevision(), to: got.GetRevision(), end: true}

@@ -31,8 +31,11 @@ func ErrorProto(err error) *nodev1.Error {
 	return out
 }
 
-// ErrorOf is the inverse of ErrorProto.
+// ErrorOf is the inverse of ErrorProto. Nil stays nil.
 func ErrorOf(p *nodev1.Error) error {
+	if p == nil {
+		return nil
+	}
 	e := &kb.Error{Code: kb.Code(p.GetCode()), Reason: p.GetReason(), Message: p.GetMessage(), Metadata: p.GetMetadata(),
 		RetryAfter: p.GetRetryAfter().AsDuration()}
 	for _, f := range p.GetFields() {
