@@ -13,8 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/storeio"
@@ -105,10 +103,7 @@ func (m *Manager) save(ctx context.Context, draft *kb.Draft) error {
 // registerDraft registers a draft and its expiry time with the tenant. The zero time unregisters it. It
 // returns the IDs of all drafts of the knowledge base.
 func (m *Manager) registerDraft(ctx context.Context, draft string, until time.Time) ([]string, error) {
-	q := &nodev1.HoldDraft{Uid: m.scope.UID, Draft: draft}
-	if !until.IsZero() {
-		q.ExpireTime = timestamppb.New(until)
-	}
+	q := &nodev1.HoldDraft{Uid: m.scope.UID, Draft: draft, ExpireTime: wire.Timestamp(until)}
 	reply, refusal, err := m.cfg.AskTenant(ctx, m.id.Tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_HoldDraft{HoldDraft: q}})
 	return reply.GetHeldDrafts().GetDrafts(), cmp.Or(err, refusal)
 }

@@ -18,12 +18,9 @@ import (
 
 // Preview returns the extracted text and a page of the chunks of one source.
 func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) (*nodev1.KnowledgeBaseReply, error) {
-	at := int64(0)
-	if t := q.GetPageToken(); t != "" {
-		var ok bool
-		if at, ok = wire.ParsePageToken(t, "p"); !ok {
-			return nil, wire.PageTokenError()
-		}
+	at, ok := wire.ParsePageToken(q.GetPageToken(), "p", 0)
+	if !ok {
+		return nil, wire.PageTokenError()
 	}
 	s, parsed, err := r.awaitSource(ctx, ID(q.GetName()), wire.ResourceID(q.GetName()))
 	if err != nil {

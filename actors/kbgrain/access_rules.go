@@ -61,7 +61,7 @@ func (a accessRules) get(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply
 func (a accessRules) list(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	r := m.GetListAccessRules()
 	after, ok := wire.ParseNameToken(r.GetPageToken())
-	if !ok && r.GetPageToken() != "" {
+	if !ok {
 		return wire.ErrorReply(wire.PageTokenError())
 	}
 	out, size, bytes := &granaryv1.ListAccessRulesResponse{}, wire.PageSize(r.GetPageSize(), 1000), 0

@@ -24,16 +24,12 @@ func (g *kbGrain) listChunks(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.reply(c, wire.ErrorReply(err))
 		return
 	}
-	after := -1
-	if t := r.GetPageToken(); t != "" {
-		n, ok := wire.ParsePageToken(t, "c")
-		if !ok {
-			c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
-			return
-		}
-		after = int(n)
+	last, ok := wire.ParsePageToken(r.GetPageToken(), "c", -1)
+	if !ok {
+		c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
+		return
 	}
-	size := wire.PageSize(r.GetPageSize(), 500)
+	after, size := int(last), wire.PageSize(r.GetPageSize(), 500)
 	if d.Live == nil {
 		g.reply(c, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Chunks{Chunks: &granaryv1.ListChunksResponse{}}})
 		return

@@ -140,8 +140,9 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 		return kb.AddRequest{}, err
 	}
 	metadata, types := wire.MetadataOf(spec.GetMetadata(), spec.GetTypedMetadata())
+	onDuplicate := cmp.Or(spec.GetOnDuplicate(), granaryv1.OnDuplicate(kb.DuplicateReturn))
 	return g.work.quota.completeRequest(kb.AddRequest{ID: spec.GetDocumentId(), Origin: spec.GetOrigin(), Name: spec.GetDisplayName(),
-		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: onDuplicate(spec.GetOnDuplicate()),
+		MediaType: spec.GetMediaType(), Metadata: metadata, Types: types, OnDuplicate: kb.OnDuplicate(onDuplicate),
 		Chunking: override, ExpireAt: wire.TimeOf(spec.GetExpireTime()), TTL: spec.GetTtl().AsDuration(), Batch: spec.GetBatch(), Access: access,
 		Date: wire.TimeOf(spec.GetDocumentTime()),
 		Source: kb.Source{Blob: src.GetBlob(), Size: src.GetSizeBytes(), SHA256: src.GetSha256(), URL: src.GetUrl(),
@@ -152,13 +153,6 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 func (q *storageQuota) completeRequest(r kb.AddRequest) kb.AddRequest {
 	r.NewID, r.Limits, r.Now, r.Granted, r.Format = uuid.Must(uuid.NewV7()).String(), q.settings.limits(), q.cfg.Now(), q.available(), q.cfg.Format()
 	return r
-}
-
-func onDuplicate(v granaryv1.OnDuplicate) kb.OnDuplicate {
-	if v == granaryv1.OnDuplicate_ON_DUPLICATE_UNSPECIFIED {
-		return kb.DuplicateReturn
-	}
-	return kb.OnDuplicate(v)
 }
 
 // decideUpdateDocument changes a document's name, origin, metadata, expiry or access rule.

@@ -75,14 +75,12 @@ func (h history) listRevisions(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		}
 		l.first, l.next = d.CreatedSeq, min(l.next, d.UpdatedSeq)
 	}
-	if r.GetPageToken() != "" {
-		at, ok := wire.ParsePageToken(r.GetPageToken(), "r")
-		if !ok {
-			c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
-			return
-		}
-		l.next = min(l.next, at)
+	at, ok := wire.ParsePageToken(r.GetPageToken(), "r", l.next)
+	if !ok {
+		c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
+		return
 	}
+	l.next = min(l.next, at)
 	if l.size = wire.PageSize(r.GetPageSize(), 1000); h.kb.Access.InUse() {
 		l.reader = h.readerOf(m.GetHeader())
 	}

@@ -29,13 +29,9 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 	r, h := m.GetGiveFeedback(), m.GetHeader()
 	in := r.GetFeedback()
 	f := kb.Feedback{ID: uuid.NewString(), Rating: int(in.GetRating()), Kind: kb.FeedbackKind(in.GetKind()), Comment: in.GetComment(), Query: in.GetQuery(),
-		Search: in.GetSearchId(), Document: wire.ResourceID(in.GetDocument())}
+		Search: in.GetSearchId(), Document: wire.ResourceID(in.GetDocument()), Chunk: wire.ConvertInt[int32, int](in.Chunk)}
 	if owner, _, full := strings.Cut(in.GetDocument(), "/documents/"); full && owner != wire.KBName(g.ID().ID) {
 		return decision{}, kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "the document belongs to another knowledge base")
-	}
-	if in.Chunk != nil {
-		chunk := int(in.GetChunk())
-		f.Chunk = &chunk
 	}
 	events, err := g.kb.Evaluation.GiveFeedback(f, r.GetArchived())
 	if err != nil {
@@ -63,13 +59,10 @@ func (g *kbGrain) decideGiveFeedback(m *nodev1.KnowledgeBaseCall) (decision, err
 // listFeedback reads a page of feedback from the journal, newest first.
 func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	r := m.GetListFeedback()
-	before := ev.Head() + 1
-	if t := r.GetPageToken(); t != "" {
-		var ok bool
-		if before, ok = wire.ParsePageToken(t, "f"); !ok {
-			c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
-			return
-		}
+	before, ok := wire.ParsePageToken(r.GetPageToken(), "f", ev.Head()+1)
+	if !ok {
+		c.Reply(wire.ErrorReply(wire.PageTokenError()), nil)
+		return
 	}
 	size := wire.PageSize(r.GetPageSize(), 200)
 	var page []int64
@@ -263,13 +256,9 @@ func feedbackProto(kbID string, f *kb.FeedbackGiven, e journal.Event) *granaryv1
 		e.Time = f.At
 	}
 	out := &granaryv1.Feedback{Id: f.ID, Rating: int32(f.Rating), Kind: granaryv1.FeedbackKind(f.Kind), Comment: f.Comment, Query: f.Query, SearchId: f.Search,
-		Principal: f.Author(e.Principal), CreateTime: wire.Timestamp(e.Time)}
+		Principal: f.Author(e.Principal), CreateTime: wire.Timestamp(e.Time), Chunk: wire.ConvertInt[int, int32](f.Chunk)}
 	if f.Document != "" {
 		out.Document = wire.DocumentName(kbID, f.Document)
-	}
-	if f.Chunk != nil {
-		chunk := int32(*f.Chunk)
-		out.Chunk = &chunk
 	}
 	return out
 }

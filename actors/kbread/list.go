@@ -56,7 +56,7 @@ func NewQuery(k *kb.KB, r *granaryv1.ListDocumentsRequest, f *filter.Filter) (_ 
 			*q.after, valid = parseSortToken(r.GetPageToken())
 		}
 	case r.GetPageToken() != "":
-		from, valid = wire.ParsePageToken(r.GetPageToken(), "d")
+		from, valid = wire.ParsePageToken(r.GetPageToken(), "d", 0)
 	case r.GetAfter() != "":
 		if from = k.CreatedSeq(wire.ResourceID(r.GetAfter())); from == 0 {
 			return nil, wire.UnknownCursorError(r.GetAfter())

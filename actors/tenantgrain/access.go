@@ -109,12 +109,9 @@ func (g *tenantGrain) createKey(c grain.Call, h *nodev1.Header, op *nodev1.Tenan
 	r := op.CreateKey
 	q := r.GetRequest()
 	k := tenant.APIKey{ID: r.GetId(), DisplayName: q.GetDisplayName(), MAC: r.GetMac(), Created: g.cfg.Now(), CreatedBy: h.GetPrincipal(),
-		CallsPerMinute: q.GetCallsPerMinute(), CreateScopedTokens: q.GetCreateScopedTokens()}
+		CallsPerMinute: q.GetCallsPerMinute(), CreateScopedTokens: q.GetCreateScopedTokens(), Expires: wire.TimeOf(q.GetExpireTime())}
 	for _, a := range q.GetGrants() {
 		k.Grants = append(k.Grants, grantOf(a))
-	}
-	if q.GetExpireTime() != nil {
-		k.Expires = q.GetExpireTime().AsTime()
 	}
 	g.execute(c, h, command{reply: func() *nodev1.TenantReply { return g.keyReply(k.ID) }, rule: func() ([]kb.Event, error) {
 		return g.tenant.CreateKey(callerGrants(h), k, g.cfg.Now())
@@ -150,7 +147,7 @@ func (g *tenantGrain) keyProto(k tenant.APIKey) *granaryv1.ApiKey {
 
 func (g *tenantGrain) listKeys(_ *nodev1.Header, op *nodev1.TenantCall_ListKeys) *nodev1.TenantReply {
 	r := op.ListKeys
-	after, ok := parsePageToken(r.GetPageToken())
+	after, ok := wire.ParseNameToken(r.GetPageToken())
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}
@@ -163,14 +160,6 @@ func (g *tenantGrain) listKeys(_ *nodev1.Header, op *nodev1.TenantCall_ListKeys)
 		out.NextPageToken = wire.FormatNameToken(page[len(page)-1].ID)
 	}
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Keys{Keys: out}}
-}
-
-// parsePageToken returns the name after which a page starts.
-func parsePageToken(token string) (string, bool) {
-	if token == "" {
-		return "", true
-	}
-	return wire.ParseNameToken(token)
 }
 
 func (g *tenantGrain) bindRole(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_BindRole) {
@@ -186,7 +175,7 @@ func (g *tenantGrain) unbindRole(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 
 func (g *tenantGrain) listRoles(_ *nodev1.Header, op *nodev1.TenantCall_ListRoles) *nodev1.TenantReply {
 	r := op.ListRoles
-	after, ok := parsePageToken(r.GetPageToken())
+	after, ok := wire.ParseNameToken(r.GetPageToken())
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}

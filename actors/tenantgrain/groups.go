@@ -29,7 +29,7 @@ func (g *tenantGrain) deleteGroup(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 }
 
 func (g *tenantGrain) listGroups(_ *nodev1.Header, op *nodev1.TenantCall_ListGroups) *nodev1.TenantReply {
-	after, ok := parsePageToken(op.ListGroups.GetPageToken())
+	after, ok := wire.ParseNameToken(op.ListGroups.GetPageToken())
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}
@@ -43,7 +43,7 @@ func (g *tenantGrain) listGroups(_ *nodev1.Header, op *nodev1.TenantCall_ListGro
 
 func (g *tenantGrain) listGroupMembers(_ *nodev1.Header, op *nodev1.TenantCall_ListGroupMembers) *nodev1.TenantReply {
 	r := op.ListGroupMembers
-	after, ok := parsePageToken(r.GetPageToken())
+	after, ok := wire.ParseNameToken(r.GetPageToken())
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}

@@ -36,7 +36,7 @@ func (g *tenantGrain) getWorkspace(h *nodev1.Header, op *nodev1.TenantCall_GetWo
 
 func (g *tenantGrain) listWorkspaces(h *nodev1.Header, op *nodev1.TenantCall_ListWorkspaces) *nodev1.TenantReply {
 	r := op.ListWorkspaces
-	after, ok := parsePageToken(r.GetPageToken())
+	after, ok := wire.ParseNameToken(r.GetPageToken())
 	if !ok {
 		return errorReply(wire.PageTokenError())
 	}

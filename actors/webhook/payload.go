@@ -129,8 +129,7 @@ func samplePayload(tenantID, typ, id string, now time.Time) *payload {
 	}
 	switch typ {
 	case tenant.EventDocumentReady:
-		n := int64(3)
-		data.Chunks = &n
+		data.Chunks = new(int64(3))
 	case tenant.EventDocumentFailed:
 		data.Error = &payloadError{"MALFORMED", "the document is damaged"}
 	case tenant.EventKBDeleted:

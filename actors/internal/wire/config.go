@@ -9,28 +9,18 @@ import (
 )
 
 // ConvertInt converts an optional integer. Nil stays nil.
-func ConvertInt[F, T ~int | ~int32](p *F) *T {
+func ConvertInt[F, T ~int | ~int32 | ~uint8](p *F) *T {
 	if p == nil {
 		return nil
 	}
-	v := T(*p)
-	return &v
+	return new(T(*p))
 }
 
 func enum[F ~int32, T ~uint8](p *F) *T {
 	if p == nil || *p < 0 {
 		return nil
 	}
-	v := T(*p)
-	return &v
-}
-
-func enumProto[F ~uint8, T ~int32](p *F) *T {
-	if p == nil {
-		return nil
-	}
-	v := T(*p)
-	return &v
+	return new(T(*p))
 }
 
 // ChunkingOf converts chunking settings. Sizes that are given only in tokens are converted to words.
@@ -41,16 +31,13 @@ func ChunkingOf(c *granaryv1.ChunkingConfig) settings.ChunkingConfig {
 	out := settings.ChunkingConfig{TargetWords: ConvertInt[int32, int](c.TargetWords), MaxWords: ConvertInt[int32, int](c.MaxWords),
 		OverlapSentences: ConvertInt[int32, int](c.OverlapSentences)}
 	if size := wordsOf(c.GetMaxTokens()); size > 0 && out.MaxWords == nil {
-		size = min(size, maxChunkWords)
-		out.MaxWords = &size
+		out.MaxWords = new(min(size, maxChunkWords))
 	}
 	if out.TargetWords == nil && c.GetMaxTokens() > 0 {
-		target := *out.MaxWords * 4 / 5 // the ratio of the built-in settings
-		out.TargetWords = &target
+		out.TargetWords = new(*out.MaxWords * 4 / 5) // the ratio of the built-in settings
 	}
 	if out.OverlapSentences == nil && c.OverlapTokens != nil {
-		sentences := min((wordsOf(c.GetOverlapTokens())+sentenceWords/2)/sentenceWords, maxOverlap)
-		out.OverlapSentences = &sentences
+		out.OverlapSentences = new(min((wordsOf(c.GetOverlapTokens())+sentenceWords/2)/sentenceWords, maxOverlap))
 	}
 	return out
 }
@@ -99,9 +86,9 @@ func ConfigProto(c settings.Config) *granaryv1.Config {
 			MaxWords: ConvertInt[int, int32](c.Chunking.MaxWords), OverlapSentences: ConvertInt[int, int32](c.Chunking.OverlapSentences),
 			MaxTokens: ConvertInt[int, int32](c.Chunking.MaxTokens), OverlapTokens: ConvertInt[int, int32](c.Chunking.OverlapTokens)},
 		Embedding: &granaryv1.EmbeddingConfig{Model: c.Embedding.Model},
-		Retrieval: &granaryv1.RetrievalConfig{Mode: enumProto[settings.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
+		Retrieval: &granaryv1.RetrievalConfig{Mode: ConvertInt[settings.SearchMode, granaryv1.SearchMode](c.Retrieval.Mode),
 			TopN: ConvertInt[int, int32](c.Retrieval.TopN), KeywordWeight: c.Retrieval.KeywordWeight,
-			Fusion: enumProto[settings.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
+			Fusion: ConvertInt[settings.Fusion, granaryv1.Fusion](c.Retrieval.Fusion), MinScore: c.Retrieval.MinScore,
 			Candidates: ConvertInt[int, int32](c.Retrieval.Candidates), Rerank: c.Retrieval.Rerank, Diversity: c.Retrieval.Diversity,
 			TypoTolerance: c.Retrieval.TypoTolerance, Synonyms: c.Retrieval.Synonyms,
 			MaxPerDocument: ConvertInt[int, int32](c.Retrieval.MaxPerDocument), RecencyWeight: c.Retrieval.RecencyWeight,

@@ -18,8 +18,12 @@ func FormatPageToken(kind string, at int64) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(kind + strconv.FormatInt(at, 10)))
 }
 
-// ParsePageToken is the inverse of [FormatPageToken]. It rejects a token of another kind.
-func ParsePageToken(token, kind string) (int64, bool) {
+// ParsePageToken is the inverse of [FormatPageToken]. It rejects a token of another kind, and returns start
+// for an empty one.
+func ParsePageToken(token, kind string, start int64) (int64, bool) {
+	if token == "" {
+		return start, true
+	}
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || !strings.HasPrefix(string(data), kind) {
 		return 0, false
@@ -46,11 +50,11 @@ func FormatNameToken(name string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte("n" + name))
 }
 
-// ParseNameToken is the inverse of [FormatNameToken].
+// ParseNameToken is the inverse of [FormatNameToken]. An empty token precedes all names.
 func ParseNameToken(token string) (string, bool) {
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(data) < 2 || data[0] != 'n' {
-		return "", false
+		return "", token == ""
 	}
 	return string(data[1:]), true
 }
