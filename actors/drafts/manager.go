@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/internal/storeio"
@@ -46,8 +48,8 @@ type Manager struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	writeLock chan struct{} // holds a token while unlocked; a channel, so that waiting honors a context
-	store     draftStore    // guarded by writeLock, as are open and dirty
+	writeLock *semaphore.Weighted // not a mutex, so that waiting honors a context
+	store     draftStore          // guarded by writeLock, as are open and dirty
 	open      map[string]*kb.Draft
 	dirty     map[string]time.Time // drafts with unsaved readings, and since when
 
@@ -60,22 +62,19 @@ type Manager struct {
 // NewManager returns the manager of a knowledge base's drafts. Call [Manager.Close] when the activation
 // ends.
 func NewManager(ctx context.Context, cfg *Config, id journal.Identity, scope journal.Scope) *Manager {
-	m := &Manager{cfg: cfg, id: id, scope: scope, writeLock: make(chan struct{}, 1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
+	m := &Manager{cfg: cfg, id: id, scope: scope, writeLock: semaphore.NewWeighted(1), open: make(map[string]*kb.Draft), readings: make(map[string]*reading),
 		dirty: make(map[string]time.Time), cache: chunkCache{summaries: make(map[chunkingKey]*chunkSummary)},
 		store: draftStore{shelf: cfg.TTLStore, tenant: scope.Tenant, uid: scope.UID, now: cfg.Now}}
 	m.ctx, m.cancel = context.WithCancel(ctx)
-	m.writeLock <- struct{}{}
 	return m
 }
 
 // lock acquires the write lock. unlock is idempotent.
 func (m *Manager) lock(ctx context.Context) (unlock func(), err error) {
-	select {
-	case <-m.writeLock:
-		return sync.OnceFunc(func() { m.writeLock <- struct{}{} }), nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := m.writeLock.Acquire(ctx, 1); err != nil {
+		return nil, err
 	}
+	return sync.OnceFunc(func() { m.writeLock.Release(1) }), nil
 }
 
 // find returns a draft from memory or from the store. The caller holds the write lock.

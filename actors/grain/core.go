@@ -3,6 +3,7 @@ package grain
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -270,4 +271,18 @@ func NotifyAll(list *[]func(error), err error) {
 	for _, f := range waiting {
 		f(err)
 	}
+}
+
+// ForEach calls do for each item, on up to limit goroutines at a time, and waits for all calls.
+func ForEach[T any](items []T, limit int, do func(T)) {
+	turns := make(chan struct{}, limit)
+	var all sync.WaitGroup
+	for _, item := range items {
+		turns <- struct{}{}
+		all.Go(func() {
+			defer func() { <-turns }()
+			do(item)
+		})
+	}
+	all.Wait()
 }

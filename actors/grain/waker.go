@@ -3,7 +3,6 @@ package grain
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -142,18 +141,11 @@ func (w *Waker) choose(rows []journal.DueWakeup, now time.Time) []journal.DueWak
 
 // wakeAll wakes grains with bounded concurrency and waits for their replies.
 func (w *Waker) wakeAll(ctx context.Context, rows []journal.DueWakeup) {
-	sem := make(chan struct{}, maxConcurrentWakes)
-	var all sync.WaitGroup
-	for _, r := range rows {
-		sem <- struct{}{}
-		all.Go(func() {
-			defer func() { <-sem }()
-			if err := w.wake(ctx, r); err != nil && ctx.Err() == nil {
-				w.cfg.Logger.Warn("wake-up failed; will retry", "grain", r.Identity.String(), "error", err)
-			}
-		})
-	}
-	all.Wait()
+	ForEach(rows, maxConcurrentWakes, func(r journal.DueWakeup) {
+		if err := w.wake(ctx, r); err != nil && ctx.Err() == nil {
+			w.cfg.Logger.Warn("wake-up failed; will retry", "grain", r.Identity.String(), "error", err)
+		}
+	})
 }
 
 func (w *Waker) wake(ctx context.Context, r journal.DueWakeup) error {

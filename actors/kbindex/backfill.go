@@ -92,12 +92,10 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 // embedDocument embeds a document's chunks, and gives up if the document changes. A node does this for one
 // document at a time, which bounds the memory that backfills use.
 func (b *backfill) embedDocument(ctx context.Context, d *kb.Document) error {
-	select {
-	case b.m.backfillTurn <- struct{}{}:
-		defer func() { <-b.m.backfillTurn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := b.m.backfillTurn.Acquire(ctx, 1); err != nil {
+		return err
 	}
+	defer b.m.backfillTurn.Release(1)
 	if err := b.awaitIdleCPU(ctx); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"golang.org/x/sync/semaphore"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
@@ -33,11 +34,11 @@ type Config struct {
 // Factory makes the index managers of a node.
 type Factory struct {
 	cfg          Config
-	backfillTurn chan struct{} // admits one document at a time to the rescoring model
+	backfillTurn *semaphore.Weighted // admits one document at a time to the rescoring model
 }
 
 // NewFactory returns a factory for the given node configuration.
-func NewFactory(c Config) *Factory { return &Factory{cfg: c, backfillTurn: make(chan struct{}, 1)} }
+func NewFactory(c Config) *Factory { return &Factory{cfg: c, backfillTurn: semaphore.NewWeighted(1)} }
 
 // Host is what a [Manager] needs of its knowledge base, in addition to the grain's lifecycle.
 type Host interface {
@@ -56,8 +57,8 @@ type Host interface {
 // Manager owns the indexes of one knowledge base while it is in use.
 type Manager struct {
 	cfg          *Config
-	backfillTurn chan struct{}
-	shardsTurn   chan struct{} // see [Manager.lockShards]
+	backfillTurn *semaphore.Weighted
+	shardsTurn   *semaphore.Weighted // held by the save or erasure that changes the stored shards
 	core         *grain.Core
 	host         Host
 	ctx          context.Context // ends with the grain's working state
@@ -73,7 +74,7 @@ type Manager struct {
 
 // New returns a manager with no index loaded. Cancel ctx after calling [Manager.Close].
 func (f *Factory) New(ctx context.Context, core *grain.Core, host Host) *Manager {
-	return &Manager{cfg: &f.cfg, backfillTurn: f.backfillTurn, shardsTurn: make(chan struct{}, 1), core: core, host: host, ctx: ctx}
+	return &Manager{cfg: &f.cfg, backfillTurn: f.backfillTurn, shardsTurn: semaphore.NewWeighted(1), core: core, host: host, ctx: ctx}
 }
 
 // Message carries a result of background work to the mailbox. The grain must deliver it even if the

@@ -125,16 +125,6 @@ func (st shardStore) remove(ctx context.Context, names []string) error {
 	return nil
 }
 
-// lockShards waits until no other save or erasure changes the stored shards. It runs off the mailbox.
-func (m *Manager) lockShards(ctx context.Context) (unlock func(), err error) {
-	select {
-	case m.shardsTurn <- struct{}{}:
-		return func() { <-m.shardsTurn }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 // largeIndex is the number of documents from which an index is sharded, and the usual number of chunks in a shard.
 func (c *Config) largeIndex() int { return cmp.Or(c.LargeIndex, checkpointChunks) }
 

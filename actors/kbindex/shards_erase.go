@@ -20,11 +20,10 @@ func (m *Manager) EraseStored(ctx context.Context, fence journal.Fence, docs []*
 	if err := m.cfg.Store.SaveIndex(ctx, fence, nil); err != nil {
 		return false, err
 	}
-	unlock, err := m.lockShards(ctx)
-	if err != nil {
+	if err := m.shardsTurn.Acquire(ctx, 1); err != nil {
 		return false, err
 	}
-	defer unlock()
+	defer m.shardsTurn.Release(1)
 	st := shardStore{m.cfg.Store, fence}
 	shards, err := st.listForChange(ctx)
 	if err != nil {

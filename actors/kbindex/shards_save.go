@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/journal"
@@ -21,7 +23,7 @@ import (
 type shardWriter struct {
 	*loader
 	store  shardStore
-	lock   func(context.Context) (unlock func(), err error)
+	turn   *semaphore.Weighted
 	docs   kb.View
 	stop   *atomic.Bool
 	stored []storedShard // in order
@@ -35,7 +37,7 @@ var errInterrupted = errors.New("the save was interrupted")
 // writeShards saves the changes of an index. The first save of an index that had one snapshot writes all shards.
 func (m *Manager) writeShards(s *saveJob) {
 	ix := s.ix
-	w := &shardWriter{loader: m.newLoader(ix.model, selection{}), lock: m.lockShards, docs: m.Documents(), stop: &s.interrupted}
+	w := &shardWriter{loader: m.newLoader(ix.model, selection{}), turn: m.shardsTurn, docs: m.Documents(), stop: &s.interrupted}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
 	if view := ix.engine.View(); view.UsesRescoringModel() {
 		w.rescored = view
@@ -65,11 +67,10 @@ func (w *shardWriter) save(ctx context.Context, state shardState) (left []int64,
 			dirty = append(dirty, d.CreatedSeq)
 		}
 	}
-	unlock, err := w.lock(ctx)
-	if err != nil {
+	if err := w.turn.Acquire(ctx, 1); err != nil {
 		return dirty, err
 	}
-	defer unlock()
+	defer w.turn.Release(1)
 	if w.stored, err = w.store.listForChange(ctx); err != nil {
 		return dirty, err
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/semaphore"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/connector"
@@ -22,13 +24,13 @@ type groupSync struct {
 
 	changed map[string]*kb.AccessRule // by origin: the rules that this run has stored; guarded by Run.mu
 
-	lock   chan struct{}   // held while groups are stored, so that no document overtakes its groups
-	stored map[string]bool // by id in the directory
+	lock   *semaphore.Weighted // held while groups are stored, so that no document overtakes its groups
+	stored map[string]bool     // by id in the directory
 }
 
 func newGroupSync(m *mirror) *groupSync {
 	return &groupSync{m: m, prefix: kb.ConnectorGroupPrefix(m.kbID, m.Site.ID), changed: make(map[string]*kb.AccessRule),
-		lock: make(chan struct{}, 1), stored: make(map[string]bool)}
+		lock: semaphore.NewWeighted(1), stored: make(map[string]bool)}
 }
 
 // convertPrincipals maps a source's principals to the directory's, and drops those that have no valid form there.
@@ -71,12 +73,10 @@ func (g *groupSync) ensure(rule *kb.AccessRule) error {
 	if rule == nil {
 		return nil
 	}
-	select {
-	case g.lock <- struct{}{}:
-		defer func() { <-g.lock }()
-	case <-g.m.ctx.Done():
-		return g.m.ctx.Err()
+	if err := g.lock.Acquire(g.m.ctx, 1); err != nil {
+		return err
 	}
+	defer g.lock.Release(1)
 	var added []string
 	for queue := slices.Concat(rule.Allow...); len(queue) > 0; queue = queue[1:] {
 		id, isGroup := strings.CutPrefix(queue[0], kb.GroupPrefix)

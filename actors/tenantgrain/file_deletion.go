@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -89,13 +88,10 @@ func (fs *fileWork) erase(ctx context.Context, f tenant.DeletingFile) error {
 	if err != nil {
 		return err
 	}
-	var mu sync.Mutex
 	var failed []error
 	fs.askAll(ctx, users, func() *nodev1.KnowledgeBaseCall {
 		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DropFile{DropFile: &nodev1.DropFile{File: f.ID, Principal: f.By, Expired: f.Expired}}}
 	}, func(_ string, r *nodev1.KnowledgeBaseReply, err error) {
-		mu.Lock()
-		defer mu.Unlock()
 		failed = append(failed, cmp.Or(err, wire.ErrorOf(r.GetError())))
 	})
 	if err := errors.Join(failed...); err != nil {

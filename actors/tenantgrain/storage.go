@@ -160,12 +160,9 @@ func (s *storageLedger) recall(a *storageRequest) {
 		m := &recalledMsg{ledger: s, held: make(map[string]*nodev1.StorageHeld), unreachable: make(map[string]int64)}
 		ctx, cancel := context.WithTimeout(context.Background(), recallTimeout)
 		defer cancel()
-		var mu sync.Mutex
 		s.askAll(ctx, holders, func() *nodev1.KnowledgeBaseCall {
 			return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Storage{Storage: &nodev1.StorageCall{GiveBack: true}}}
 		}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
-			mu.Lock()
-			defer mu.Unlock()
 			if h := r.GetStorageHeld(); err == nil && h != nil {
 				m.held[id] = h
 				return
@@ -181,25 +178,21 @@ const (
 	maxConcurrentAsks = 16
 )
 
-// askAll calls knowledge bases with bounded concurrency and waits for all replies. It calls got from
-// several goroutines.
+// askAll calls knowledge bases with bounded concurrency and waits for all replies. The calls of got
+// do not overlap.
 func (b *base) askAll(ctx context.Context, ids []string, what func() *nodev1.KnowledgeBaseCall,
 	got func(id string, r *nodev1.KnowledgeBaseReply, err error),
 ) {
-	sem := make(chan struct{}, maxConcurrentAsks)
-	var all sync.WaitGroup
-	for _, id := range ids {
-		sem <- struct{}{}
-		all.Go(func() {
-			defer func() { <-sem }()
-			m := what()
-			m.Header = grain.InternalHeader(b.ID().Tenant)
-			r, err := b.cfg.Asker.Ask(ctx, grain.KindKB, b.ID().Tenant, id, m)
-			reply, _ := r.(*nodev1.KnowledgeBaseReply)
-			got(id, reply, err)
-		})
-	}
-	all.Wait()
+	var mu sync.Mutex
+	grain.ForEach(ids, maxConcurrentAsks, func(id string) {
+		m := what()
+		m.Header = grain.InternalHeader(b.ID().Tenant)
+		r, err := b.cfg.Asker.Ask(ctx, grain.KindKB, b.ID().Tenant, id, m)
+		reply, _ := r.(*nodev1.KnowledgeBaseReply)
+		mu.Lock()
+		defer mu.Unlock()
+		got(id, reply, err)
+	})
 }
 
 // finishRecall takes back the returned grants and decides the waiting requests.

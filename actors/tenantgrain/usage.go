@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -87,12 +86,9 @@ func (b *base) fetchUsage(caller *nodev1.Header, entries []tenant.KBEntry, recou
 	for i, e := range entries {
 		ids[i], out[e.ID] = e.ID, nil
 	}
-	var mu sync.Mutex
 	b.askAll(ctx, ids, func() *nodev1.KnowledgeBaseCall {
 		return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetUse{GetUse: &nodev1.GetUse{Recount: recount, Caller: caller}}}
 	}, func(id string, r *nodev1.KnowledgeBaseReply, err error) {
-		mu.Lock()
-		defer mu.Unlock()
 		if err == nil {
 			out[id] = r.GetUse()
 		}

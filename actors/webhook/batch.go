@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
@@ -84,16 +85,7 @@ func (b *batch) run(ctx context.Context) {
 	for _, f := range b.feeds {
 		jobs = append(jobs, func() { b.sendFeed(ctx, f) })
 	}
-	sem := make(chan struct{}, b.concurrency)
-	var all sync.WaitGroup
-	for _, job := range jobs {
-		sem <- struct{}{}
-		all.Go(func() {
-			defer func() { <-sem }()
-			job()
-		})
-	}
-	all.Wait()
+	grain.ForEach(jobs, b.concurrency, func(job func()) { job() })
 }
 
 // shouldStop reports whether the batch must start no further delivery.
