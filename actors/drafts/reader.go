@@ -72,29 +72,21 @@ func (r *Reader) Finish() {
 	r.saveAllReadings()
 }
 
-// chunking returns the settings for a source: those of the call override those of the source.
-func (r *Reader) chunking(s *kb.DraftSource) settings.ChunkingConfig {
-	return OverrideChunking(s.Chunking, r.overrides)
-}
-
 // OverrideChunking returns own with the fields that are set in overrides replaced. own may be nil.
 func OverrideChunking(own *settings.ChunkingConfig, overrides settings.ChunkingConfig) settings.ChunkingConfig {
 	if own == nil {
 		return overrides
 	}
 	out := *own
-	for _, f := range []struct{ to, from **int }{{&out.TargetWords, &overrides.TargetWords}, {&out.MaxWords, &overrides.MaxWords},
-		{&out.OverlapSentences, &overrides.OverlapSentences}} {
-		if *f.from != nil {
-			*f.to = *f.from
-		}
-	}
+	out.TargetWords = cmp.Or(overrides.TargetWords, own.TargetWords)
+	out.MaxWords = cmp.Or(overrides.MaxWords, own.MaxWords)
+	out.OverlapSentences = cmp.Or(overrides.OverlapSentences, own.OverlapSentences)
 	return out
 }
 
-// chunkOptions resolves and validates the chunking settings of a source.
+// chunkOptions resolves and validates the chunking settings of a source, which those of the call override.
 func (r *Reader) chunkOptions(s *kb.DraftSource) (chunk.Options, error) {
-	eff := r.resolve(settings.Config{Chunking: r.chunking(s)})
+	eff := r.resolve(settings.Config{Chunking: OverrideChunking(s.Chunking, r.overrides)})
 	return ingest.ChunkOptions(eff), kb.ConfigError(eff.Violations())
 }
 

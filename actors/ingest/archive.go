@@ -32,12 +32,11 @@ type MembersReport struct {
 
 // expansion adds the files of an archive as documents. Repeating it changes nothing, so a retry starts over.
 type expansion struct {
-	job     *Job
-	work    sched.Work
-	release func() // of the slot
-	batch   []kb.Member
-	bytes   int64
-	paths   map[string]bool
+	job   *Job
+	slot  *slot
+	batch []kb.Member
+	bytes int64
+	paths map[string]bool
 }
 
 // expandArchive adds the members of the source, and returns their paths and warnings about skipped files.
@@ -46,9 +45,9 @@ func (j *Job) expandArchive(ctx context.Context, source kb.Source) (paths map[st
 		return nil, nil, &pipeline.Error{Stage: "parse", Reason: "UNSUPPORTED_TYPE",
 			Message: "this is an archive without an extension such as .zip or .tar, inside another archive; add it separately"}
 	}
-	e := &expansion{job: j, work: sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority}, paths: map[string]bool{}}
+	e := &expansion{job: j, paths: map[string]bool{}}
 	defer e.close(ctx)
-	if err = e.acquireSlot(ctx); err == nil {
+	if e.slot, err = j.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: source.Size, LowPriority: j.LowPriority}); err == nil {
 		warnings, err = e.run(ctx, source)
 	}
 	if errors.Is(err, syscall.ENOSPC) {
@@ -84,18 +83,6 @@ func (e *expansion) run(ctx context.Context, source kb.Source) (warnings []strin
 	return archive.Warnings(), e.commit(ctx)
 }
 
-func (e *expansion) acquireSlot(ctx context.Context) (err error) {
-	e.release, err = e.job.acquireSlot(ctx, e.job.Pipeline.Slots, e.work)
-	return err
-}
-
-func (e *expansion) releaseSlot() {
-	if e.release != nil {
-		e.release()
-		e.release = nil
-	}
-}
-
 // store writes a member to a blob, and commits the batch if it is full.
 func (e *expansion) store(ctx context.Context, m unpack.Member) error {
 	j := e.job
@@ -117,15 +104,12 @@ func (e *expansion) store(ctx context.Context, m unpack.Member) error {
 	if len(e.batch) < batchMembers && e.bytes < batchBytes {
 		return nil
 	}
-	if err := e.commit(ctx); err != nil {
-		return err
-	}
-	return e.acquireSlot(ctx)
+	return e.slot.yield(func() error { return e.commit(ctx) })
 }
 
 // commit releases the slot, and waits until the knowledge base has added the batch.
 func (e *expansion) commit(ctx context.Context) error {
-	e.releaseSlot()
+	e.slot.release()
 	if len(e.batch) == 0 {
 		return nil
 	}
@@ -137,7 +121,7 @@ func (e *expansion) commit(ctx context.Context) error {
 
 // close releases the slot, and deletes the blobs that were never reported.
 func (e *expansion) close(ctx context.Context) {
-	e.releaseSlot()
+	e.slot.release()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grain.CommitTimeout)
 	defer cancel()
 	for _, m := range e.batch {

@@ -87,7 +87,8 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	embeddings, err := b.embedAll(ctx, rows, live.Title, live.Attempt)
 	refused := refusedChunksWarning(embeddings)
 	if err == nil && b.Vectors != "" {
-		if err = b.putGenerationPoints(ctx, live, embeddings); err == nil {
+		attempt := journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: live.Attempt}
+		if err = b.writePoints(ctx, attempt, true, embeddings); err == nil {
 			embeddings = make([]pipeline.Embedding, len(rows)) // the local index gets keywords only
 		}
 	}
@@ -135,17 +136,6 @@ func (b *Build) rechunk(ctx context.Context) error {
 
 // reasonNoText is the reason why a document keeps its chunks when its source parses but has no text.
 const reasonNoText = "NO_TEXT"
-
-// putGenerationPoints writes the vectors to the generation's external vector store.
-func (b *Build) putGenerationPoints(ctx context.Context, live kb.Live, embeddings []pipeline.Embedding) error {
-	store, err := storeio.RequireVectorStore(b.Pipeline.Vectors)
-	if err != nil {
-		return err
-	}
-	w := PointWriter{Verify: b.Pipeline.VerifyFence, Store: store, Fence: b.Fence, Model: b.Model.Name(), shared: true,
-		Attempt: journal.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: live.Attempt}}
-	return w.Write(ctx, PointsOf(embeddings))
-}
 
 // embedAll embeds all chunks. Between batches it yields to newly added documents.
 func (b *Build) embedAll(ctx context.Context, rows []journal.Chunk, title, attempt string) ([]pipeline.Embedding, error) {

@@ -70,7 +70,7 @@ func (j *Job) runAndReport(ctx context.Context, crash func(error)) {
 	err := j.process(ctx)
 	failure = failureOf(ctx, err)
 	switch {
-	case err == nil || ctx.Err() != nil:
+	case err == nil || errors.Is(err, errStopped) || ctx.Err() != nil:
 	case errors.Is(err, journal.ErrFenced):
 		j.Report(&grain.FenceLost{Fence: j.Fence}) // not the document's fault: the next owner resumes it
 	case errors.Is(err, ErrYielded):
@@ -99,7 +99,7 @@ func (j *Job) process(ctx context.Context) error {
 	defer j.watch.stop()
 	input, err := j.loadOrParse(ctx)
 	if err != nil {
-		return ignoreStopped(err)
+		return err
 	}
 	if len(input.stored) == 0 {
 		input.stored, err = j.storeChunks(ctx, input)
@@ -107,17 +107,10 @@ func (j *Job) process(ctx context.Context) error {
 			j.recordCost(phaseKeywords, len(input.chunks), len(input.chunks), j.watch.takeSample())
 		}
 		if err != nil {
-			return ignoreStopped(err)
+			return err
 		}
 	}
 	return j.embedAndIndex(ctx, input.stored, input.content)
-}
-
-func ignoreStopped(err error) error {
-	if errors.Is(err, errStopped) {
-		return nil
-	}
-	return err
 }
 
 // awaitDecision waits until the knowledge base has committed its decision on a report.

@@ -12,11 +12,16 @@ import (
 // putPoints writes the attempt's vectors to the external vector store. Searches ignore them until the
 // attempt is committed.
 func (j *Job) putPoints(ctx context.Context, embeddings []pipeline.Embedding) error {
+	return j.writePoints(ctx, j.attempt(), false, embeddings)
+}
+
+// writePoints is putPoints for any attempt. shared means that another generation uses it too.
+func (j *Job) writePoints(ctx context.Context, a journal.Attempt, shared bool, embeddings []pipeline.Embedding) error {
 	store, err := storeio.RequireVectorStore(j.Pipeline.Vectors)
 	if err != nil {
 		return err
 	}
-	w := PointWriter{Verify: j.Pipeline.VerifyFence, Store: store, Fence: j.Fence, Attempt: j.attempt(), Model: j.Model.Name()}
+	w := PointWriter{Verify: j.Pipeline.VerifyFence, Store: store, Fence: j.Fence, Attempt: a, Model: j.Model.Name(), shared: shared}
 	return w.Write(ctx, PointsOf(embeddings))
 }
 
