@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/kbgrain"
+	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/retrieval"
@@ -31,7 +32,7 @@ type Grains struct {
 	pipeline *ingest.Pipeline
 	searcher *retrieval.Searcher
 	syncs    *sourcesync.Config
-	kbs      *kbgrain.Factory
+	kbs      *kbgrain.Config
 	tenants  *tenantgrain.Config
 }
 
@@ -54,13 +55,16 @@ func New(d Config) *Grains {
 	g.searcher = retrieval.NewSearcher(retrieval.Config{Node: d.Node, Chunks: d.Chunks, Vectors: d.Vectors, Models: offered, Cache: d.Cache,
 		Reranker: d.Reranker, Meters: d.Meters, Logger: d.Logger, Now: d.Now, OnSearch: d.OnSearch})
 	g.syncs = &sourcesync.Config{Sources: d.Sources, Crawler: d.Sites, Blobs: d.Blobs, Core: g.core, Runs: g.pipeline.Runs, Tracer: d.Tracer, Logger: d.Logger}
-	g.kbs = kbgrain.NewFactory(&kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, TTLStore: d.TTLStore, Files: d.Files,
-		Cache: d.Cache, Indexes: d.Indexes, Models: offered, Permits: g.permits, Pipeline: g.pipeline, Searcher: g.searcher,
+	indexes := kbindex.NewFactory(kbindex.Config{Config: g.core, Chunks: d.Chunks, Models: offered, Cache: d.Cache, Memory: d.Indexes,
+		LargeIndex: d.LargeIndex, CompactFrom: d.CompactFrom, OnLongLoad: d.OnLongLoad,
+		Busy: func() bool { return !d.Slots.Idle() || g.searcher.Busy() }})
+	g.kbs = &kbgrain.Config{Config: g.core, Blobs: d.Blobs, Chunks: d.Chunks, Vectors: d.Vectors, TTLStore: d.TTLStore, Files: d.Files,
+		Cache: d.Cache, Indexes: indexes, Models: offered, Permits: g.permits, Pipeline: g.pipeline, Searcher: g.searcher,
 		Drafts: &drafts.Config{TTLStore: d.TTLStore, Blobs: d.Blobs, Chunks: d.Chunks, Pipeline: g.pipeline, Permits: g.permits,
 			AskTenant: g.core.AskTenant, Logger: d.Logger, Now: d.Now},
 		Sites:      g.syncs,
-		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, LargeIndex: d.LargeIndex, Retry: d.Retry,
-		CompactFrom: d.CompactFrom, Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnLongLoad: d.OnLongLoad, OnInitialLoad: d.OnInitialLoad})
+		ReceiptKey: d.ReceiptKey, NewVectors: d.NewVectors, ChildrenPerKB: d.ChildrenPerKB, Retry: d.Retry,
+		Jitter: d.Jitter, Full: d.Full, Paused: d.Paused, OnInitialLoad: d.OnInitialLoad}
 	g.tenants = &tenantgrain.Config{Config: g.core, Blobs: d.Blobs, Vectors: d.Vectors, Directory: d.Directory, TTLStore: d.TTLStore, Files: d.Files,
 		Receipts: d.Receipts, Usage: d.Usage, Shredder: d.Shredder, Models: offered,
 		ReceiptKey: d.ReceiptKey, Tier: d.Tier, Gone: d.Gone,
@@ -87,7 +91,7 @@ func (g *Grains) New(kind, tenant, id string) actor.Actor {
 	case grain.KindTenant:
 		return tenantgrain.New(g.tenants, ident)
 	case grain.KindKB:
-		return g.kbs.New(ident)
+		return kbgrain.New(g.kbs, ident)
 	}
 	return nil
 }

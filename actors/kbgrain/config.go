@@ -22,7 +22,6 @@ import (
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/search"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -34,8 +33,8 @@ type Config struct {
 	Vectors  journal.VectorStore // external vector store; nil: none
 	TTLStore journal.TTLStore
 	Files    journal.FileStore
-	Cache    *cache.Cache   // nil: nothing is cached
-	Indexes  *search.Memory // caps the memory of all indexes; nil: no cap
+	Cache    *cache.Cache // nil: nothing is cached
+	Indexes  *kbindex.Factory
 
 	Models   *models.Set
 	Permits  *sched.PermitPool
@@ -47,18 +46,14 @@ type Config struct {
 	ReceiptKey    ed25519.PrivateKey // signs erasure receipts
 	NewVectors    string             // where new knowledge bases store vectors, a [kb.Generation.Vectors]
 	ChildrenPerKB int                // documents that a knowledge base processes at a time
-	LargeIndex    int                // chunks from which an index is checkpointed while in use; 0: 16,384
-	CompactFrom   int64              // bytes from which an index snapshot is stored compact; 0: never
 	Retry         kb.RetryPolicy
 	Jitter        func() float64 // in [0, 1)
 
 	Full          func() bool           // reports that the disk is full
 	Paused        func() bool           // reports whether scheduled syncs are on hold
-	OnLongLoad    func()                // called before a large index is loaded; may be nil
 	OnInitialLoad func(d time.Duration) // observes how long a new knowledge base took to become usable; may be nil
 
-	indexes *kbindex.Factory
-	counts  counts
+	counts counts
 }
 
 // counts are the counters of a node's knowledge bases.
@@ -77,36 +72,25 @@ type Stats struct {
 	Queue                                 kb.Queue
 }
 
-// Factory makes the knowledge base grains of a node.
-type Factory struct{ cfg *Config }
-
-// NewFactory takes ownership of c.
-func NewFactory(c *Config) *Factory {
-	c.indexes = kbindex.NewFactory(kbindex.Config{Config: c.Config, Chunks: c.Chunks, Models: c.Models, Cache: c.Cache, Memory: c.Indexes,
-		LargeIndex: c.LargeIndex, CompactFrom: c.CompactFrom, OnLongLoad: c.OnLongLoad,
-		Busy: func() bool { return !c.Pipeline.Slots.Idle() || c.Searcher.Busy() }})
-	return &Factory{cfg: c}
-}
-
 // New returns the grain of a knowledge base.
-func (f *Factory) New(id journal.Identity) actor.Actor {
-	g := &kbGrain{base: base{cfg: f.cfg}}
-	g.Init(f.cfg.Config, id, g)
+func New(cfg *Config, id journal.Identity) actor.Actor {
+	g := &kbGrain{base: base{cfg: cfg}}
+	g.Init(cfg.Config, id, g)
 	return g
 }
 
 // Stats reads the counters.
-func (f *Factory) Stats() Stats {
-	c := &f.cfg.counts
-	return Stats{ErasedDocuments: c.erasedDocuments.Load(), ErasedKnowledgeBases: c.erasedKnowledgeBases.Load(), ErasureFailures: c.erasureFailures.Load(),
-		Ready: c.ready.Load(), Retried: c.retried.Load(), Failed: c.failed.Load(),
-		Queue: kb.Queue{Waiting: c.queue.waiting.Load(), Running: c.queue.running.Load(), Again: c.queue.retrying.Load()}}
+func (c *Config) Stats() Stats {
+	n := &c.counts
+	return Stats{ErasedDocuments: n.erasedDocuments.Load(), ErasedKnowledgeBases: n.erasedKnowledgeBases.Load(), ErasureFailures: n.erasureFailures.Load(),
+		Ready: n.ready.Load(), Retried: n.retried.Load(), Failed: n.failed.Load(),
+		Queue: kb.Queue{Waiting: n.queue.waiting.Load(), Running: n.queue.running.Load(), Again: n.queue.retrying.Load()}}
 }
 
 // Builds returns up to limit generations that are being built on this node, oldest first. Callers must not
 // modify them.
-func (f *Factory) Builds(limit int) []*granaryv1.GenerationBuild {
-	return f.cfg.counts.builds.list(limit)
+func (c *Config) Builds(limit int) []*granaryv1.GenerationBuild {
+	return c.counts.builds.list(limit)
 }
 
 // queueTotals is the sum of the knowledge bases' processing queues.

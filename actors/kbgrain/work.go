@@ -74,7 +74,7 @@ func newWork(g *kbGrain) *kbWork {
 	p := part{base: &g.base, tasks: &w.tasks}
 	ctx, cancel := context.WithCancel(context.Background())
 	w.tasks = tasks{base: &g.base, ctx: ctx, cancel: cancel}
-	w.index = g.cfg.indexes.New(ctx, &g.Core, indexHost{w})
+	w.index = g.cfg.Indexes.New(ctx, &g.Core, indexHost{w})
 	w.settings = tenantSettings{part: p, notifier: &w.notifier}
 	w.registrar = registrar{part: p, host: g}
 	w.quota = storageQuota{part: p, grant: &g.grant, settings: &w.settings}

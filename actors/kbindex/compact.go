@@ -44,16 +44,12 @@ type compactSnapshot struct {
 func compact(s *search.Snapshot) (_ *compactSnapshot, err error) {
 	s.OmitVectors()
 	c := &compactSnapshot{snapshot: s}
-	c.encoder, err = newEncoder()
+	c.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithWindowSize(compactWindow), zstd.WithAllLitEntropyCompression(true), zstd.WithEncoderCRC(false))
 	if err == nil {
 		c.size, err = c.WriteTo(io.Discard)
 	}
 	return c, err
-}
-
-func newEncoder() (*zstd.Encoder, error) {
-	return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
-		zstd.WithWindowSize(compactWindow), zstd.WithAllLitEntropyCompression(true), zstd.WithEncoderCRC(false))
 }
 
 // Size returns how many bytes WriteTo writes.

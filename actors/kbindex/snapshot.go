@@ -171,31 +171,26 @@ func (l *loader) readSnapshot(ctx context.Context) (err error) {
 }
 
 // loadSnapshot reads the stored index. It also returns journal.ErrNotFound if wanted rejects the header.
-func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) bool) (*search.Index, snapshotHeader, error) {
-	r, err := l.cfg.Store.OpenIndex(ctx, l.id)
+func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) bool) (idx *search.Index, h snapshotHeader, err error) {
+	err = withSnapshot(ctx, l.cfg.Store, l.id, func(header snapshotHeader, body io.Reader) (err error) {
+		switch h = header; {
+		case !wanted(h):
+			return journal.ErrNotFound
+		case h.Compact:
+			idx, err = l.loadCompact(ctx, body, h)
+		default:
+			idx, err = search.Load(body, l.options())
+		}
+		if err != nil {
+			return err
+		}
+		// The store finishes its integrity checks only at the end of the stream.
+		if _, err = io.Copy(io.Discard, body); err != nil {
+			idx.Close()
+		}
+		return err
+	})
 	if err != nil {
-		return nil, snapshotHeader{}, err
-	}
-	defer func() { _ = r.Close() }() // read-only
-	h, err := readSnapshotHeader(r)
-	if err != nil {
-		return nil, h, err
-	}
-	if !wanted(h) {
-		return nil, h, journal.ErrNotFound
-	}
-	var idx *search.Index
-	if h.Compact {
-		idx, err = l.loadCompact(ctx, r, h)
-	} else {
-		idx, err = search.Load(r, l.options())
-	}
-	if err != nil {
-		return nil, h, err
-	}
-	// The store finishes its integrity checks only at the end of the stream.
-	if _, err := io.Copy(io.Discard, r); err != nil {
-		idx.Close()
 		return nil, h, err
 	}
 	return idx, h, nil
@@ -204,15 +199,7 @@ func (l *loader) loadSnapshot(ctx context.Context, wanted func(snapshotHeader) b
 // adopt takes the index of a snapshot and records which documents it contains.
 func (l *loader) adopt(idx *search.Index, h snapshotHeader) {
 	l.engine, l.loaded = idx, make(contents, l.wanted.view.Len())
-	l.recordLoaded(idx.View().Attempts, h)
-	for d := range l.wanted.view.Where(func(d *kb.Document) bool { return h.Model == "" && d.Live != nil && d.Live.Generation != 0 }) {
-		l.loaded.set(d.ID, segmentKey{}) // its vectors are newer than the snapshot, and may be of another model
-	}
-}
-
-// recordLoaded records the documents of a snapshot.
-func (l *loader) recordLoaded(attempts iter.Seq2[string, string], h snapshotHeader) {
-	others := make(map[string]string)
+	others := make(map[string]string) // of the documents that lack the usual vectors
 	for _, id := range h.KeywordOnly {
 		others[id] = ""
 	}
@@ -220,12 +207,15 @@ func (l *loader) recordLoaded(attempts iter.Seq2[string, string], h snapshotHead
 		others[id] = l.model.InterimName()
 	}
 	usual := l.model.Name()
-	for id, attempt := range attempts {
+	for id, attempt := range idx.View().Attempts {
 		model, isOther := others[id]
 		if !isOther {
 			model = usual
 		}
 		l.loaded.set(id, segmentKey{attempt, model})
+	}
+	for d := range l.wanted.view.Where(func(d *kb.Document) bool { return h.Model == "" && d.Live != nil && d.Live.Generation != 0 }) {
+		l.loaded.set(d.ID, segmentKey{}) // its vectors are newer than the snapshot, and may be of another model
 	}
 }
 
