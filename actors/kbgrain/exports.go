@@ -1,6 +1,7 @@
 package kbgrain
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -158,11 +159,7 @@ func (e *exports) releaseDocument(id string) {
 			}
 			return match
 		})
-		for b, doc := range x.pinned {
-			if doc == id {
-				delete(x.pinned, b)
-			}
-		}
+		maps.DeleteFunc(x.pinned, func(_, doc string) bool { return doc == id })
 		e.collector.collect(kb.Garbage{Blobs: released})
 	}
 }

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -9,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
@@ -118,14 +120,13 @@ func (c *copier) copyAttempt(ctx context.Context, from journal.Attempt) error {
 		return err
 	}
 	for page := range slices.Chunk(chunks, pageSize) {
-		hashes := make([]string, len(page))
-		for i := range page {
-			hashes[i] = page[i].Hash
-		}
+		hashes := storeio.Hashes(page)
 		for _, model := range c.Models {
 			vectors, err := c.From.VectorsByHash(ctx, from.Scope, model, hashes)
 			if err == nil && len(vectors) > 0 {
-				err = c.To.PutVectors(ctx, c.fence, to.Scope, model, sortedByHash(vectors))
+				// In order, so that concurrent writers of the same vectors cannot deadlock.
+				sorted := slices.SortedFunc(maps.Values(vectors), func(a, b journal.Vectors) int { return cmp.Compare(a.Hash, b.Hash) })
+				err = c.To.PutVectors(ctx, c.fence, to.Scope, model, sorted)
 			}
 			if err != nil {
 				return err
@@ -133,13 +134,4 @@ func (c *copier) copyAttempt(ctx context.Context, from journal.Attempt) error {
 		}
 	}
 	return nil
-}
-
-// sortedByHash orders vectors, so that concurrent writers of the same ones cannot deadlock.
-func sortedByHash(vectors map[string]journal.Vectors) []journal.Vectors {
-	out := make([]journal.Vectors, 0, len(vectors))
-	for _, hash := range slices.Sorted(maps.Keys(vectors)) {
-		out = append(out, vectors[hash])
-	}
-	return out
 }

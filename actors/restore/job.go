@@ -155,7 +155,12 @@ func fold(ctx context.Context, store Store, id journal.Identity, load func([]byt
 	if err != nil && !errors.Is(err, journal.ErrNotFound) {
 		return err
 	}
-	return replay(ctx, store, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, func(e journal.Event) error {
+	return replayDecoded(ctx, store, id, journal.Chain{Seq: snapshot.Seq, Hash: snapshot.Hash}, apply)
+}
+
+// replayDecoded is replay with each event decoded.
+func replayDecoded(ctx context.Context, store Store, id journal.Identity, chain journal.Chain, apply func(journal.Event, kb.Event) error) error {
+	return replay(ctx, store, id, chain, func(e journal.Event) error {
 		event, err := event.Decode(e.Type, e.Data)
 		if err != nil {
 			return err

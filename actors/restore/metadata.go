@@ -9,7 +9,6 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -42,11 +41,7 @@ func (j *job) readNewer(ctx context.Context, store Store, restored *kb.KB, commo
 	}
 	newer, changes := kb.New(id.ID), kb.MetadataChanges{}
 	newer.ResetTo(owner.Erased)
-	err = replay(ctx, store, id, journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}, func(e journal.Event) error {
-		decoded, err := event.Decode(e.Type, e.Data)
-		if err != nil {
-			return err
-		}
+	err = replayDecoded(ctx, store, id, journal.Chain{Seq: owner.Erased, Hash: owner.Anchor}, func(e journal.Event, decoded kb.Event) (err error) {
 		document := kb.Subject(decoded)
 		before := newer.Document(document)
 		if err = newer.Apply(e.Seq, e.Time, decoded); e.Seq > common {

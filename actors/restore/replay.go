@@ -15,7 +15,6 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/answertext"
-	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
@@ -187,11 +186,8 @@ func (r replayer) eachMissed(ctx context.Context, id journal.Identity, visit fun
 	if err != nil || common.Seq == 0 {
 		return 0, err
 	}
-	return common.Seq, replay(ctx, r.From, id, common, func(e journal.Event) error {
-		decoded, err := event.Decode(e.Type, e.Data)
-		if err == nil {
-			visit(e.Time, decoded)
-		}
-		return err
+	return common.Seq, replayDecoded(ctx, r.From, id, common, func(e journal.Event, decoded kb.Event) error {
+		visit(e.Time, decoded)
+		return nil
 	})
 }

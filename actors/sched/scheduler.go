@@ -3,6 +3,7 @@ package sched
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -315,14 +316,12 @@ func (s *Scheduler) cancelWaiter(tenant, kb string, w *waiter) bool {
 	}
 	q := t.queue(w.work)
 	k := q.kbs[kb]
-	for i, o := range k.waiters {
-		if o == w {
-			q.remove(k, i)
-			s.prune(tenant, t, q, kb)
-			return true
-		}
+	i := slices.Index(k.waiters, w)
+	if i >= 0 {
+		q.remove(k, i)
+		s.prune(tenant, t, q, kb)
 	}
-	return false
+	return i >= 0
 }
 
 // TenantSlots returns how many tasks of one tenant can run at a time.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -111,7 +112,9 @@ func (m *mirror) run() {
 	m.result.Notes = append(m.result.Notes, m.sourceWarnings...)
 	complete := err == nil && m.unreachable == nil
 	if complete {
-		m.gone = m.goneDocuments()
+		for _, d := range m.goneDocuments() {
+			m.gone = append(m.gone, d.ID)
+		}
 	}
 	if m.result.Error = cmp.Or(m.unreachable, m.quotaErr); err != nil && m.unreachable == nil {
 		m.result.Error = describeError(err)
@@ -271,11 +274,6 @@ func (m *mirror) isGone(d *kb.Document) bool {
 	return m.ownsDocument(d) && !present && (listed || !m.result.Incremental)
 }
 
-func (m *mirror) goneDocuments() (ids []string) {
-	for _, d := range m.known {
-		if m.isGone(d) {
-			ids = append(ids, d.ID)
-		}
-	}
-	return ids
+func (m *mirror) goneDocuments() []*kb.Document {
+	return slices.DeleteFunc(slices.Collect(maps.Values(m.known)), func(d *kb.Document) bool { return !m.isGone(d) })
 }

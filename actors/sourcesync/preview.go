@@ -139,10 +139,5 @@ func (m *mirror) preview(out *granaryv1.PreviewConnectorResponse) (gone []*kb.Do
 		err = m.verifyUnlisted(func(connector.Item) { out.UnchangedCount++ })
 	}
 	out.Notes = m.sourceWarnings
-	for _, d := range m.known {
-		if m.isGone(d) {
-			gone = append(gone, d)
-		}
-	}
-	return gone, err
+	return m.goneDocuments(), err
 }

@@ -24,9 +24,7 @@ func (g *tenantGrain) deleteFile(c grain.Call, h *nodev1.Header, op *nodev1.Tena
 	}
 	var found []tenant.File
 	g.ensureFileWork().query(c, func(ctx context.Context) (err error) {
-		found, err = g.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
-			return g.cfg.Files.Files(ctx, g.ID().Tenant, []string{id})
-		})
+		found, err = decodeFiles(g.cfg.Files.Files(ctx, g.ID().Tenant, []string{id}))
 		return err
 	}, func() {
 		switch {
@@ -176,9 +174,7 @@ func (fs *fileWork) expire() {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), grain.CommitTimeout)
 		defer cancel()
-		list, err := fs.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
-			return fs.cfg.Files.ExpiringFiles(ctx, fs.ID().Tenant, expiryBatch)
-		})
+		list, err := decodeFiles(fs.cfg.Files.ExpiringFiles(ctx, fs.ID().Tenant, expiryBatch))
 		fs.Tell(&filesMsg{fs, func() { fs.deleteExpired(list, err) }})
 	}()
 }

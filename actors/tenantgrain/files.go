@@ -138,8 +138,8 @@ func (b *base) fileOf(h *nodev1.Header, r *nodev1.AddFile) tenant.File {
 	return f
 }
 
-func (b *base) readFiles(ctx context.Context, read func(context.Context) ([]journal.File, error)) ([]tenant.File, error) {
-	rows, err := read(ctx)
+// decodeFiles decodes the result of a query for files.
+func decodeFiles(rows []journal.File, err error) ([]tenant.File, error) {
 	out := make([]tenant.File, len(rows))
 	for i := 0; err == nil && i < len(rows); i++ {
 		out[i], err = tenant.ReadFile(rows[i].Data)

@@ -156,9 +156,7 @@ func (b *base) recountFiles(total *granaryv1.Recount, leaving []tenant.DeletingF
 		total.Recount += f.Size
 	}
 	for q := (journal.FileQuery{Limit: storeio.PageSize}); ; {
-		page, err := b.readFiles(ctx, func(ctx context.Context) ([]journal.File, error) {
-			return b.cfg.Files.ListFiles(ctx, b.ID().Tenant, q)
-		})
+		page, err := decodeFiles(b.cfg.Files.ListFiles(ctx, b.ID().Tenant, q))
 		if err != nil || len(page) == 0 {
 			return err
 		}

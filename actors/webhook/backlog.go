@@ -129,7 +129,7 @@ func (d *Dispatcher) SendTest(ctx context.Context, w tenant.Webhook, eventType s
 			then(nil)
 			return
 		}
-		entry := newDelivery(&a.attempt)
+		entry := newDelivery(a)
 		entry.GivenUp = !entry.Delivered
 		then(entry.proto(w.ID))
 	}, func() {})

@@ -68,10 +68,11 @@ type retryProgress struct {
 // An attempt is one HTTP request for a payload.
 type attempt struct {
 	*payload
-	started time.Time
-	took    time.Duration
-	status  int
-	failure *pipeline.Error // nil if there was a response
+	started    time.Time
+	took       time.Duration
+	status     int
+	failure    *pipeline.Error // nil if there was a response
+	retryAfter time.Duration   // the endpoint's Retry-After
 }
 
 func (a *attempt) accepted() bool { return a.status >= 200 && a.status < 300 }
@@ -157,7 +158,7 @@ func (b *batch) send(ctx context.Context, p *payload) (accepted, rejected bool) 
 		return false, false
 	}
 	b.mu.Lock()
-	b.attempts = append(b.attempts, a.attempt)
+	b.attempts = append(b.attempts, *a)
 	b.retryAfter = max(b.retryAfter, a.retryAfter)
 	b.mu.Unlock()
 	if a.accepted() {
@@ -171,17 +172,11 @@ func (b *batch) send(ctx context.Context, p *payload) (accepted, rejected bool) 
 	return false, true
 }
 
-// attemptResult is an attempt with the endpoint's Retry-After.
-type attemptResult struct {
-	attempt
-	retryAfter time.Duration
-}
-
 // deliver sends a payload. It returns nil if ctx ended first.
-func deliver(ctx context.Context, cfg *Config, tenant string, w *tenant.Webhook, salts [][]byte, p *payload) *attemptResult {
+func deliver(ctx context.Context, cfg *Config, tenant string, w *tenant.Webhook, salts [][]byte, p *payload) *attempt {
 	started := cfg.Now()
 	response, err := cfg.Sender.Send(ctx, Message{Tenant: tenant, Webhook: w.ID, Salts: salts, URL: w.URL, ID: p.id, Body: p.encode()})
-	out := &attemptResult{attempt: attempt{payload: p, started: started, took: cfg.Now().Sub(started), status: response.Status},
+	out := &attempt{payload: p, started: started, took: cfg.Now().Sub(started), status: response.Status,
 		retryAfter: min(response.RetryAfter, maxRetryAfter)}
 	if err != nil {
 		if ctx.Err() != nil {
