@@ -9,14 +9,6 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// readyState returns the state of a fully indexed version.
-func readyState(chunks int) kb.DocumentState {
-	if chunks == 0 {
-		return kb.StateReadyEmpty
-	}
-	return kb.StateReady
-}
-
 // EventProto converts a journal event into its API form.
 func EventProto(kbID string, seq int64, at time.Time, principal, requestID string, ev kb.Event) *granaryv1.Event {
 	out := &granaryv1.Event{Revision: seq, Time: Timestamp(at), Type: ev.Type(), Principal: principal, RequestId: requestID}
@@ -111,13 +103,13 @@ func describeRunEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 		setDocument(out, kbID, e.ID, e.Version, kb.StateParsing)
 		setDetails(out, "sha256", e.Source.SHA256, "size_bytes", strconv.FormatInt(e.Source.Size, 10))
 	case *kb.DocumentUnchanged:
-		setDocument(out, kbID, e.ID, e.Version, readyState(e.Chunks))
+		setDocument(out, kbID, e.ID, e.Version, kb.ReadyState(e.Chunks))
 		setDetails(out, "sha256", e.Source.SHA256, "source_url", e.Source.URL)
 	case *kb.DocumentChunked:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateEmbedding)
 		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model)
 	case *kb.DocumentIndexed:
-		setDocument(out, kbID, e.ID, e.Version, readyState(e.Chunks))
+		setDocument(out, kbID, e.ID, e.Version, kb.ReadyState(e.Chunks))
 		setDetails(out, "chunks", strconv.Itoa(e.Chunks), "model", e.Model, "warnings", strings.Join(e.Content.Warnings, "\n"))
 	case *kb.DocumentPaused:
 		setDocument(out, kbID, e.ID, e.Version, kb.StateQueued)

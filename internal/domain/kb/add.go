@@ -132,11 +132,8 @@ func (k *KB) resolveTarget(r *AddRequest) (d *Document, id string, err error) {
 		d, id = k.Document(r.ID), r.ID
 	default:
 		id = r.NewID
-		k.Documents.withBytes(r.Source.SHA256, func(same *Document) bool {
-			if same.Name == r.Name && !k.Documents.Expired(same, r.Now) && !k.Access.Hides(same) {
-				d = same
-			}
-			return d == nil
+		d = k.Documents.firstWithBytes(r.Source.SHA256, func(same *Document) bool {
+			return same.Name == r.Name && !k.Documents.Expired(same, r.Now) && !k.Access.Hides(same)
 		})
 	}
 	if k.Access.Hides(d) {
@@ -204,27 +201,22 @@ func deriveID(id, origin string) string {
 }
 
 // refuseDuplicate fails if the target document exists, or if any other document has the same bytes.
-func (k *KB) refuseDuplicate(r AddRequest, target *Document) (err error) {
+func (k *KB) refuseDuplicate(r AddRequest, target *Document) error {
 	if target != nil {
 		return duplicateError(target, "the document already exists")
 	}
-	k.Documents.withBytes(r.Source.SHA256, func(same *Document) bool {
-		if !k.Documents.Expired(same, r.Now) && !k.Access.Hides(same) {
-			err = duplicateError(same, "a document with the same source already exists")
-		}
-		return err == nil
-	})
-	return err
+	same := k.Documents.firstWithBytes(r.Source.SHA256, func(d *Document) bool { return !k.Documents.Expired(d, r.Now) && !k.Access.Hides(d) })
+	if same != nil {
+		return duplicateError(same, "a document with the same source already exists")
+	}
+	return nil
 }
 
 func (r *AddRequest) check() error {
 	if r.ID != "" && !ValidDocumentID(r.ID) {
 		return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%q is not a valid document id", r.ID)
 	}
-	if err := checkMetadata("spec.metadata", r.Metadata); err != nil {
-		return err
-	}
-	if err := checkDate("spec.document_time", r.Date); err != nil {
+	if err := cmp.Or(checkMetadata("spec.metadata", r.Metadata), checkDate("spec.document_time", r.Date)); err != nil {
 		return err
 	}
 	if err := r.checkExpiry(); err != nil || r.Source.URL == "" {

@@ -116,11 +116,7 @@ func applyChunked(d *Document, e *DocumentChunked) {
 }
 
 func (k *KB) applyIndexed(seq int64, at time.Time, e *DocumentIndexed) error {
-	to := StateReady
-	if e.Chunks == 0 {
-		to = StateReadyEmpty
-	}
-	return k.change(seq, at, e.ID, e.Version, to, func(d *Document) {
+	return k.change(seq, at, e.ID, e.Version, ReadyState(e.Chunks), func(d *Document) {
 		d.Running, d.RetryAt, d.Error = false, time.Time{}, nil
 		d.Attempt, d.Chunked, d.Model, d.Content = e.Attempt, e.Chunks, e.Model, e.Content
 		d.Live = &Live{Version: e.Version, Attempt: e.Attempt, Chunks: e.Chunks, Embedded: true,
@@ -136,11 +132,7 @@ func (k *KB) applyUnchanged(seq int64, at time.Time, e *DocumentUnchanged) error
 	if err := k.change(seq, at, e.ID, e.Version, StateParsing, func(*Document) {}); err != nil {
 		return err
 	}
-	to := StateReady
-	if e.Chunks == 0 {
-		to = StateReadyEmpty
-	}
-	return k.change(seq, at, e.ID, e.Version, to, func(d *Document) { applyUnchanged(d, e) })
+	return k.change(seq, at, e.ID, e.Version, ReadyState(e.Chunks), func(d *Document) { applyUnchanged(d, e) })
 }
 
 func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {

@@ -66,10 +66,7 @@ func (k *KB) Create(uid string, p Patch) ([]Event, error) {
 	}
 	var retention Retention
 	retention.set("retention", p.Retention)
-	if err := retention.Validate(); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(checkIdle(p.Idle), checkKeepVersions(p.KeepVersions)); err != nil {
+	if err := cmp.Or(retention.Validate(), checkIdle(p.Idle), checkKeepVersions(p.KeepVersions)); err != nil {
 		return nil, err
 	}
 	return []Event{&Created{UID: uid, DisplayName: p.DisplayName, Description: p.Description, Config: p.Config, Retention: retention,
@@ -107,10 +104,7 @@ func (k *KB) Update(etag string, p Patch, mask []string) ([]Event, error) {
 			}
 		}
 	}
-	if err := e.Retention.Validate(); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(checkIdle(e.Idle), checkKeepVersions(e.KeepVersions)); err != nil {
+	if err := cmp.Or(e.Retention.Validate(), checkIdle(e.Idle), checkKeepVersions(e.KeepVersions)); err != nil {
 		return nil, err
 	}
 	if e.KeepVersions < k.Versions.retention.For {
@@ -272,10 +266,7 @@ const DefaultWorkspace = "default"
 
 // WorkspaceOr returns id, or the default workspace if id is empty.
 func WorkspaceOr(id string) string {
-	if id == "" {
-		return DefaultWorkspace
-	}
-	return id
+	return cmp.Or(id, DefaultWorkspace)
 }
 
 // DropFile decides the deletion of the document that is made of a file.

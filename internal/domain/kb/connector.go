@@ -100,10 +100,7 @@ func (cs *Connectors) Find(id string) (*Connector, error) {
 
 // Create decides to add a connector. The caller has validated its settings.
 func (cs *Connectors) Create(s Connector) ([]Event, error) {
-	if err := cs.owner.Exists(); err != nil {
-		return nil, err
-	}
-	if err := s.checkConnector(); err != nil {
+	if err := cmp.Or(cs.owner.Exists(), s.checkConnector()); err != nil {
 		return nil, err
 	}
 	switch {

@@ -49,6 +49,14 @@ func States() []DocumentState {
 	return out
 }
 
+// ReadyState returns the state of a fully indexed version.
+func ReadyState(chunks int) DocumentState {
+	if chunks == 0 {
+		return StateReadyEmpty
+	}
+	return StateReady
+}
+
 // Pending reports whether the version is queued or being processed.
 func (s DocumentState) Pending() bool { return s >= StateQueued && s <= StateIndexing }
 

@@ -123,6 +123,17 @@ func (ds *Documents) withBytes(hash string, yield func(*Document) bool) {
 	ds.table.borrow().withKey(keyHash, hash, func(p *page, r row) bool { return yield(p.document(r, nil)) })
 }
 
+// firstWithBytes returns the oldest of those documents that matches, or nil.
+func (ds *Documents) firstWithBytes(hash string, match func(*Document) bool) (first *Document) {
+	ds.withBytes(hash, func(d *Document) bool {
+		if match(d) {
+			first = d
+		}
+		return first == nil
+	})
+	return first
+}
+
 // fromOrigin returns the document with the given origin, or nil.
 func (ds *Documents) fromOrigin(origin string) *Document {
 	return ds.table.borrow().find(keyOrigin, origin)

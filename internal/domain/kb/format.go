@@ -191,13 +191,7 @@ func (ds *Documents) withSource(r AddRequest) (d *Document) {
 		}
 		return d
 	}
-	ds.withBytes(r.Source.SHA256, func(same *Document) bool {
-		if !ds.Expired(same, r.Now) {
-			d = same
-		}
-		return d == nil
-	})
-	return d
+	return ds.firstWithBytes(r.Source.SHA256, func(same *Document) bool { return !ds.Expired(same, r.Now) })
 }
 
 // has reports whether the document's newest version has this source.

@@ -124,7 +124,7 @@ func (ds *Documents) Fetched(id string, version int64, attempt string, source So
 		return d.unchangedEvents(source, mediaType), nil
 	}
 	if d.OnDuplicate == DuplicateFail {
-		if other := ds.otherWith(source.SHA256, id); other != nil {
+		if other := ds.firstWithBytes(source.SHA256, func(d *Document) bool { return d.ID != id }); other != nil {
 			return []Event{&DocumentFailed{ID: id, Version: version, Error: DocumentError{
 				Reason: ReasonDuplicate, Stage: "fetch", Message: "document " + other.ID + " has the same content",
 			}}}, nil
@@ -135,17 +135,6 @@ func (ds *Documents) Fetched(id string, version int64, attempt string, source So
 		events = append(events, &DocumentPaused{ID: id, Version: version})
 	}
 	return events, nil
-}
-
-// otherWith returns another document than id with these bytes, nil when there is none.
-func (ds *Documents) otherWith(hash, id string) (other *Document) {
-	ds.withBytes(hash, func(d *Document) bool {
-		if d.ID != id {
-			other = d
-		}
-		return other == nil
-	})
-	return other
 }
 
 // ChunksWritten decides that an attempt's chunks are durable.

@@ -39,10 +39,7 @@ func (cs *Connectors) WebsiteAt(address string, pages int) (Connector, error) {
 
 // CreateWebsite decides to add a site. Only Address is required.
 func (cs *Connectors) CreateWebsite(s Connector) ([]Event, error) {
-	if err := cs.owner.Exists(); err != nil {
-		return nil, err
-	}
-	if err := s.check(); err != nil {
+	if err := cmp.Or(cs.owner.Exists(), s.check()); err != nil {
 		return nil, err
 	}
 	s.Address = canonicalAddress(s.Address)

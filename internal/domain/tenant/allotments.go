@@ -1,6 +1,10 @@
 package tenant
 
-import "slices"
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
 
 // Allotments divides one tenant limit among its holders: storage bytes among knowledge bases, or
 // concurrency permits among nodes. The owner commits changes in order, and before it announces an
@@ -78,12 +82,7 @@ func (g *Allotments) Of(holder string) (Allotment, bool) {
 
 // Holders lists those with a grant, by name.
 func (g *Allotments) Holders() []string {
-	out := make([]string, 0, len(g.holders))
-	for h := range g.holders {
-		out = append(out, h)
-	}
-	slices.Sort(out)
-	return out
+	return slices.Sorted(maps.Keys(g.holders))
 }
 
 // ApplyReport applies a holder's report and frees what it releases. It returns false if the report is stale.
@@ -161,7 +160,7 @@ func FairShares(limit int64, wishes []int64) []int64 {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return int(min(max(wishes[a]-wishes[b], -1), 1)) })
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(wishes[a], wishes[b]) })
 	left := max(0, limit)
 	for i, at := range order {
 		n := int64(len(order) - i)

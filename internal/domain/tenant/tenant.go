@@ -118,7 +118,12 @@ func (t *Tenant) ListWhere(after string, limit int, keep func(KBEntry) bool) (pa
 	if found {
 		at++
 	}
-	for _, e := range t.kbs[at:] {
+	return firstMatches(t.kbs[at:], limit, keep)
+}
+
+// firstMatches returns up to limit entries that match keep, and whether more follow.
+func firstMatches(all []KBEntry, limit int, keep func(KBEntry) bool) (page []KBEntry, more bool) {
+	for _, e := range all {
 		if !keep(e) {
 			continue
 		}
@@ -159,16 +164,8 @@ func (t *Tenant) ListByCreation(after string, newest bool, limit int, keep func(
 		all = slices.DeleteFunc(all, func(e KBEntry) bool { return order(e, from) <= 0 })
 	}
 	slices.SortFunc(all, order)
-	for _, e := range all {
-		if !keep(e) {
-			continue
-		}
-		if len(page) == limit {
-			return page, true, true
-		}
-		page = append(page, e)
-	}
-	return page, false, true
+	page, more = firstMatches(all, limit, keep)
+	return page, more, true
 }
 
 // Lists reports whether a knowledge base is listed.
@@ -232,12 +229,7 @@ func (t *Tenant) put(e KBEntry) {
 	if t.Lists(e.ID) && !t.ListsUID(e.ID, e.UID) {
 		t.dropPublicKeys(e.ID)
 	}
-	at, listed := t.find(e.ID)
-	if listed {
-		t.kbs[at] = e
-		return
-	}
-	t.kbs = slices.Insert(t.kbs, at, e)
+	t.kbs = put(t.kbs, e, func(e KBEntry) string { return e.ID })
 }
 
 const snapshotFormat = 1
