@@ -142,7 +142,5 @@ func (r *run) failure(ctx context.Context) error {
 }
 
 func invalid(reason, field, message string) error {
-	e := kb.Errorf(kb.CodeInvalidArgument, reason, "%s", message)
-	e.Fields = []kb.FieldViolation{{Field: field, Description: message}}
-	return e
+	return kb.Errorf(kb.CodeInvalidArgument, reason, "%s", message).WithField(field, message)
 }

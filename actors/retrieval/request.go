@@ -23,9 +23,7 @@ func filterError(err error) error {
 	if f, ok := errors.AsType[*filter.Error](err); ok {
 		why = fmt.Sprintf("%s (at byte %d)", f.Message, f.Position)
 	}
-	out := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "invalid filter: %s", why)
-	out.Fields = []kb.FieldViolation{{Field: "filter", Description: why}}
-	return out
+	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonFilterInvalid, "invalid filter: %s", why).WithField("filter", why)
 }
 
 // Request is a validated search request.

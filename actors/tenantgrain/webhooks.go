@@ -122,9 +122,7 @@ func invalidURLError(err error) error {
 	if !ok {
 		return grain.InternalError()
 	}
-	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonURLNotValid, "webhook.url: %s", p.Message)
-	e.Fields = []kb.FieldViolation{{Field: "webhook.url", Description: p.Message}}
-	return e
+	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonURLNotValid, "webhook.url: %s", p.Message).WithField("webhook.url", p.Message)
 }
 
 func (g *tenantGrain) webhookReply(id string) *nodev1.TenantReply {

@@ -56,7 +56,5 @@ func DoneReply() *nodev1.KnowledgeBaseReply {
 
 // InvalidFieldError rejects the value of a request field.
 func InvalidFieldError(field, why string) error {
-	e := kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %s", field, why)
-	e.Fields = []kb.FieldViolation{{Field: field, Description: why}}
-	return e
+	return kb.Errorf(kb.CodeInvalidArgument, kb.ReasonRequestInvalid, "%s: %s", field, why).WithField(field, why)
 }

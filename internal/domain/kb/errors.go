@@ -172,8 +172,12 @@ func Errorf(code Code, reason, format string, args ...any) *Error {
 
 // InvalidField returns the error for an invalid request field.
 func InvalidField(field, what string) error {
-	e := Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s %s", field, what)
-	e.Fields = []FieldViolation{{Field: field, Description: what}}
+	return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s %s", field, what).WithField(field, what)
+}
+
+// WithField adds a field violation and returns e.
+func (e *Error) WithField(field, description string) *Error {
+	e.Fields = append(e.Fields, FieldViolation{Field: field, Description: description})
 	return e
 }
 

@@ -113,9 +113,7 @@ func (ev *Evaluation) GiveFeedback(f Feedback, archived bool) ([]Event, error) {
 }
 
 func feedbackError(field, message string) error {
-	e := Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s", message)
-	e.Fields = []FieldViolation{{Field: field, Description: message}}
-	return e
+	return Errorf(CodeInvalidArgument, ReasonRequestInvalid, "%s", message).WithField(field, message)
 }
 
 // Feedback lists the feedback entries, oldest first. The caller must not modify the result.
