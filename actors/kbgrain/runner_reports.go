@@ -173,15 +173,12 @@ func (r *runner) fail(m *ingest.FailedReport) {
 	}
 	log.Warn("processing failed", "document", m.Doc, "version", m.Version, "reason", m.Err.Reason, "stage", m.Err.Stage,
 		"retryable", m.Err.Retryable, "error", m.Cause)
-	decide := r.kb.Documents.RunFailed
-	if m.Progressed || errors.Is(m.Cause, journal.ErrFull) { // a full disk is not the document's fault
-		decide = r.kb.Documents.RunInterrupted
-	}
+	progressed := m.Progressed || errors.Is(m.Cause, journal.ErrFull) // a full disk is not the document's fault
 	policy := r.cfg.Retry
 	if ingest.IsDependencyOutage(m.Cause) {
 		policy.Attempts = math.MaxInt
 	}
-	events, err := decide(m.Doc, m.Version, m.Attempt, m.Err, m.Wait, r.cfg.Now(), r.cfg.Jitter(), policy)
+	events, err := r.kb.Documents.RunFailed(m.Doc, m.Version, m.Attempt, m.Err, m.Wait, r.cfg.Now(), r.cfg.Jitter(), policy, progressed)
 	if err == nil {
 		r.host.record(events, nil)
 	}

@@ -159,22 +159,9 @@ func (ds *Documents) IndexWritten(id string, version int64, attempt string, chun
 }
 
 // RunFailed decides whether a failed run is retried or fails the version. wait is the dependency's
-// Retry-After, or 0.
+// Retry-After, or 0. progressed means that the run committed some work, which resets the failure count:
+// a long document must not fail from intermittent embedding errors while it makes progress.
 func (ds *Documents) RunFailed(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
-	now time.Time, jitter float64, p RetryPolicy,
-) ([]Event, error) {
-	return ds.runEnded(id, version, attempt, cause, wait, now, jitter, p, false)
-}
-
-// RunInterrupted is [Documents.RunFailed] for a run that committed some work, which resets the failure
-// count. A long document must not fail from intermittent embedding errors while it makes progress.
-func (ds *Documents) RunInterrupted(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
-	now time.Time, jitter float64, p RetryPolicy,
-) ([]Event, error) {
-	return ds.runEnded(id, version, attempt, cause, wait, now, jitter, p, true)
-}
-
-func (ds *Documents) runEnded(id string, version int64, attempt string, cause DocumentError, wait time.Duration,
 	now time.Time, jitter float64, p RetryPolicy, progressed bool,
 ) ([]Event, error) {
 	d, err := ds.currentRun(id, version, attempt, StateFailed)

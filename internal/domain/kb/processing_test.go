@@ -39,7 +39,7 @@ func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 	var waited time.Duration
 	for n := 1; ; n++ {
 		d := w.start("a")
-		w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Reason: "RATE", Retryable: true}, 0, w.now, 0, p))
+		w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Reason: "RATE", Retryable: true}, 0, w.now, 0, p, false))
 		if d = w.k.Document("a"); d.State == kb.StateFailed {
 			if n != p.Attempts || d.Error.Reason != "RATE" || d.Runs != p.Attempts {
 				t.Errorf("failed after run %d of %d with %+v", n, p.Attempts, d.Error)
@@ -64,7 +64,7 @@ func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 		w := active(t)
 		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
 		d := w.start("a")
-		events, err := w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Retryable: true}, wait, w.now, 0, p)
+		events, err := w.k.Documents.RunFailed("a", d.Version, d.Attempt, kb.DocumentError{Retryable: true}, wait, w.now, 0, p, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,15 +83,15 @@ func TestFailuresAfterProgressDoNotAddUp_C4(t *testing.T) {
 	cause := kb.DocumentError{Reason: "RATE", Retryable: true}
 	for range 20 {
 		d, failed := w.start("a"), w.now
-		w.do(w.k.Documents.RunInterrupted("a", d.Version, d.Attempt, cause, 0, failed, 0, p))
+		w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, failed, 0, p, true))
 		if got := w.k.Document("a"); got.State != kb.StateQueued || got.RetryAt.Sub(failed) != time.Second {
 			t.Fatalf("after progress: %s, again at %v", got.State, got.RetryAt)
 		}
 	}
 	d := w.start("a")
-	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p))
+	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p, false))
 	d = w.start("a")
-	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p))
+	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p, false))
 	if got := w.k.Document("a"); got.State != kb.StateFailed || got.Runs != 22 {
 		t.Errorf("after failures in a row: %s after %d runs", got.State, got.Runs)
 	}
@@ -121,7 +121,7 @@ func reports(w *world) map[string]func(id string, version int64, attempt string)
 			return err
 		},
 		"failed": func(id string, v int64, a string) error {
-			_, err := w.k.Documents.RunFailed(id, v, a, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience)
+			_, err := w.k.Documents.RunFailed(id, v, a, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience, false)
 			return err
 		},
 	}
@@ -132,10 +132,10 @@ func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 	ends := map[string]func(w *world, d *kb.Document){
 		"paused": func(w *world, _ *kb.Document) { w.apply(w.k.Documents.Pause()...) },
 		"failed": func(w *world, d *kb.Document) {
-			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{}, 0, w.now, 0, patience))
+			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{}, 0, w.now, 0, patience, false))
 		},
 		"waiting for a retry": func(w *world, d *kb.Document) {
-			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience))
+			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience, false))
 		},
 		"cancelled":  func(w *world, d *kb.Document) { w.do(w.k.Cancel(d.ID)) },
 		"deleted":    func(w *world, d *kb.Document) { w.do(w.k.DeleteDocument(d.ID)) },

@@ -24,7 +24,7 @@ func pageIn(w *world, state kb.DocumentState, content string) *kb.Document {
 	case kb.StateReady:
 		w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry()))
+		w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry(), false))
 	}
 	return w.k.Document("page")
 }
@@ -84,7 +84,7 @@ func TestASiteThatWasAwayCostsNoProcessing_K1(t *testing.T) {
 	ready := pageIn(w, kb.StateReady, "x")
 	w.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})
 	d := w.start("page")
-	w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "HTTP_STATUS"}, 0, w.now, 0, kb.DefaultRetry()))
+	w.do(w.k.Documents.RunFailed("page", d.Version, d.Attempt, kb.DocumentError{Reason: "HTTP_STATUS"}, 0, w.now, 0, kb.DefaultRetry(), false))
 	if d = w.k.Document("page"); d.State != kb.StateFailed || d.Live != ready.Live || d.Source.Blob != ready.Source.Blob {
 		t.Fatalf("while it is away: %s", image(t, d))
 	}

@@ -382,7 +382,7 @@ func (m *machine) runFailed(t *rapid.T) {
 	cause := kb.DocumentError{Reason: "OOPS", Message: "oops", Stage: "parse", Retryable: rapid.Bool().Draw(t, "retryable")}
 	wait := time.Duration(rapid.IntRange(0, 90).Draw(t, "wait")) * time.Second
 	jitter := rapid.Float64Range(0, 0.99).Draw(t, "jitter")
-	events, err := m.k.Documents.RunFailed(d.ID, version, attempt, cause, wait, m.now, jitter, patience)
+	events, err := m.k.Documents.RunFailed(d.ID, version, attempt, cause, wait, m.now, jitter, patience, false)
 	if err == nil {
 		_, again := events[0].(*kb.DocumentRetried)
 		if again != (cause.Retryable && d.Failures+1 < patience.Attempts) {

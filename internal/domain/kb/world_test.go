@@ -237,7 +237,7 @@ func (w *world) bring(id string, to kb.DocumentState) *kb.Document {
 	case kb.StateReadyEmpty:
 		w.do(w.k.Documents.IndexWritten(id, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(w.k.Documents.RunFailed(id, d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry()))
+		w.do(w.k.Documents.RunFailed(id, d.Version, d.Attempt, kb.DocumentError{Reason: "MALFORMED"}, 0, w.now, 0, kb.DefaultRetry(), false))
 	}
 	if d = w.k.Document(id); d.State != to {
 		w.Fatalf("document %q is %s, wanted %s", id, d.State, to)
