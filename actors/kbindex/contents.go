@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 
-	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
@@ -67,20 +66,24 @@ func (s selection) of(docs iter.Seq[*kb.Document]) iter.Seq[*kb.Document] {
 	}
 }
 
-// compare updates the descriptions in an engine. It returns the selected documents whose content the engine lacks,
+// compare updates the descriptions in the engine. It returns the selected documents whose content the engine lacks,
 // and the ids that it should not have.
-func (s selection) compare(engine *search.Index, loaded contents, model *models.Model) (missing iter.Seq[*kb.Document], unwanted []string) {
-	if s.partial {
+func (l *loader) compare() (missing iter.Seq[*kb.Document], unwanted []string) {
+	s := l.wanted
+	switch {
+	case l.present != nil: // the shards were compared while they were read
+		return s.of(s.view.Except(l.present)), nil
+	case s.partial:
 		return s.of(s.view.All), nil
 	}
-	docs, present := s.view.Cursor(), make([]int64, 0, len(loaded))
-	engine.DescribeAll(func(id string) (search.Description, bool) {
+	docs, present := s.view.Cursor(), make([]int64, 0, len(l.loaded))
+	l.engine.DescribeAll(func(id string) (search.Description, bool) {
 		d := s.selected(docs.Get(id))
 		if d == nil {
 			unwanted = append(unwanted, id)
 			return search.Description{}, false
 		}
-		if loaded.has(id, keyOf(d, model)) {
+		if l.loaded.has(id, keyOf(d, l.model)) {
 			present = append(present, d.CreatedSeq)
 		}
 		return descriptionOf(d), true

@@ -50,10 +50,7 @@ func (l *loader) run(ctx context.Context) error {
 			return err
 		}
 	}
-	missing, unwanted := l.wanted.of(l.wanted.view.Except(l.present)), []string(nil)
-	if l.present == nil {
-		missing, unwanted = l.wanted.compare(l.engine, l.loaded, l.model)
-	}
+	missing, unwanted := l.compare()
 	l.batch = search.Batch{Revision: l.revision, Remove: unwanted}
 	if err := l.addMissing(ctx, missing); err != nil {
 		return err
