@@ -50,15 +50,9 @@ func accesses(tenant, stream string, head int64, prev []byte, n int) []journal.A
 
 func (s *suite) wantStream(t *testing.T, tenant, stream string, want []journal.Access) {
 	t.Helper()
-	var got []journal.Access
-	for after := int64(0); ; after = got[len(got)-1].Seq {
-		page, err := s.Audit.StreamAccesses(s.ctx, tenant, stream, after, 3)
-		must(t, err)
-		if len(page) == 0 {
-			break
-		}
-		got = append(got, page...)
-	}
+	got := allPages(t, journal.Access{}, func(last journal.Access) ([]journal.Access, error) {
+		return s.Audit.StreamAccesses(s.ctx, tenant, stream, last.Seq, 3)
+	})
 	var chain journal.Chain
 	for _, a := range got {
 		must(t, chain.FollowAccess(a))
@@ -70,15 +64,9 @@ func (s *suite) wantStream(t *testing.T, tenant, stream string, want []journal.A
 
 func (s *suite) wantStreams(t *testing.T, tenant string, want ...journal.StreamHead) {
 	t.Helper()
-	var got []journal.StreamHead
-	for after := ""; ; after = got[len(got)-1].Stream {
-		page, err := s.Audit.Streams(s.ctx, tenant, after, 1)
-		must(t, err)
-		if len(page) == 0 {
-			break
-		}
-		got = append(got, page...)
-	}
+	got := allPages(t, journal.StreamHead{}, func(last journal.StreamHead) ([]journal.StreamHead, error) {
+		return s.Audit.Streams(s.ctx, tenant, last.Stream, 1)
+	})
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("streams of tenant %q are %+v, want %+v", tenant, got, want)
 	}
@@ -117,18 +105,11 @@ func accessesListed(t *testing.T, s *suite) {
 	want := []string{"1n1#a", "1n2#b", "2n1#a", "2n2#b", "3n1#a", "3n2#b", "4n1#a", "4n2#b", "5n1#a", "5n2#b"}
 	for _, newestFirst := range []bool{false, true} {
 		var got []string
-		q := journal.AccessQuery{Tenant: "acme", Limit: 3, NewestFirst: newestFirst}
-		for {
-			page, err := s.Audit.Accesses(s.ctx, q)
-			must(t, err)
-			if len(page) == 0 {
-				break
-			}
-			for _, a := range page {
-				got = append(got, fmt.Sprint(a.Seq, a.Stream))
-			}
-			last := page[len(page)-1]
-			q.After = journal.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
+		for _, a := range allPages(t, journal.Access{}, func(last journal.Access) ([]journal.Access, error) {
+			after := journal.AccessPosition{Time: last.Time, Stream: last.Stream, Seq: last.Seq}
+			return s.Audit.Accesses(s.ctx, journal.AccessQuery{Tenant: "acme", Limit: 3, NewestFirst: newestFirst, After: after})
+		}) {
+			got = append(got, fmt.Sprint(a.Seq, a.Stream))
 		}
 		if !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
@@ -182,15 +163,9 @@ func checkpoint(tenant string, number int64) journal.Checkpoint {
 
 func (s *suite) wantCheckpoints(t *testing.T, tenant string, n int64) {
 	t.Helper()
-	var got []journal.Checkpoint
-	for after := int64(0); ; after = got[len(got)-1].Number {
-		page, err := s.Audit.Checkpoints(s.ctx, tenant, after, 2)
-		must(t, err)
-		if len(page) == 0 {
-			break
-		}
-		got = append(got, page...)
-	}
+	got := allPages(t, journal.Checkpoint{}, func(last journal.Checkpoint) ([]journal.Checkpoint, error) {
+		return s.Audit.Checkpoints(s.ctx, tenant, last.Number, 2)
+	})
 	for i := range got {
 		want := checkpoint(tenant, int64(i)+1)
 		if got[i].Hash = want.Hash; !reflect.DeepEqual(got[i], want) {
@@ -238,14 +213,10 @@ func auditOutlives(t *testing.T, s *suite) {
 	list := accesses("acme", "n1#a", 0, nil, 3)
 	must(t, s.Audit.PutAccesses(s.ctx, list))
 	must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 1)))
-	if s.Crash != nil {
-		crashed := &suite{Stores: s.Crash(t), opts: s.opts, ctx: s.ctx}
-		crashed.wantStream(t, "acme", "n1#a", list)
-		crashed.wantCheckpoints(t, "acme", 1)
-	}
-	s.Stores = s.Reopen(t)
-	s.wantStream(t, "acme", "n1#a", list)
-	s.wantCheckpoints(t, "acme", 1)
+	s.outlives(t, func(s *suite) {
+		s.wantStream(t, "acme", "n1#a", list)
+		s.wantCheckpoints(t, "acme", 1)
+	})
 }
 
 func auditRetired(t *testing.T, s *suite) {

@@ -111,11 +111,7 @@ func compactionIsAtomic(t *testing.T, s *suite) {
 	wantErr(t, "the same block again", s.compact(list, 0, 4), journal.ErrCompacted)
 	wantErr(t, "an overlapping block", s.compact(list, 3, 8), journal.ErrCompacted)
 	must(t, s.Audit.PutAccesses(s.ctx, forged)) // the first copy of each record stays
-	if s.Crash != nil {
-		(&suite{Stores: s.Crash(t), opts: s.opts, ctx: s.ctx}).wantStream(t, "acme", "n1#a", list)
-	}
-	s.Stores = s.Reopen(t)
-	s.wantStream(t, "acme", "n1#a", list)
+	s.outlives(t, func(s *suite) { s.wantStream(t, "acme", "n1#a", list) })
 	s.wantStreams(t, "acme", journal.StreamHead{Stream: "n1#a", Seq: 12, Hash: list[11].Hash, Compacted: 4})
 }
 

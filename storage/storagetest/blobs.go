@@ -177,17 +177,9 @@ func blobClaims(t *testing.T, s *suite) {
 }
 
 // listed pages through the blobs of a grain, or those that nobody has.
-func (s *suite) listed(t *testing.T, id journal.Identity) (out []string) {
+func (s *suite) listed(t *testing.T, id journal.Identity) []string {
 	t.Helper()
-	for after := ""; ; {
-		page, err := s.Blobs.ClaimedBlobs(s.ctx, id, after, 2)
-		must(t, err)
-		if len(page) == 0 {
-			return out
-		}
-		after = page[len(page)-1]
-		out = append(out, page...)
-	}
+	return allPages(t, "", func(last string) ([]string, error) { return s.Blobs.ClaimedBlobs(s.ctx, id, last, 2) })
 }
 
 func blobsListed(t *testing.T, s *suite) {

@@ -47,15 +47,9 @@ func chunkPromises() []promise {
 // chunks reads a whole attempt, a page at a time.
 func (s *suite) chunks(t *testing.T, sc journal.Scope, attempt string) []journal.Chunk {
 	t.Helper()
-	var out []journal.Chunk
-	for after := -1; ; after = out[len(out)-1].Ordinal {
-		page, err := s.Chunks.Chunks(s.ctx, sc, attempt, after, 700)
-		must(t, err)
-		if len(page) == 0 {
-			return out
-		}
-		out = append(out, page...)
-	}
+	return allPages(t, journal.Chunk{Ordinal: -1}, func(last journal.Chunk) ([]journal.Chunk, error) {
+		return s.Chunks.Chunks(s.ctx, sc, attempt, last.Ordinal, 700)
+	})
 }
 
 func (s *suite) wantChunks(t *testing.T, sc journal.Scope, attempt string, want []journal.Chunk) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 func concurrencyPromises() []promise {
@@ -72,7 +73,7 @@ func (s *suite) fight(w int, id journal.Identity) ([]acked, error) {
 	var out []acked
 	rng := rand.New(rand.NewPCG(uint64(w), 42))
 	f, head, err := s.Journal.Acquire(s.ctx, id, journal.Claim{Node: fmt.Sprint("node-", w)})
-	for n := 0; n < s.opts.Commits && err == nil; n++ {
+	for n := 0; n < testsize.Of(50, 20) && err == nil; n++ {
 		if rng.IntN(8) == 0 {
 			f, head, err = s.Journal.Acquire(s.ctx, id, journal.Claim{Node: f.Node})
 			continue

@@ -109,10 +109,5 @@ func countersOutlive(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, id)
 	want := journal.Counter{Name: "calls", Epoch: 490_000, Value: 1_000}
 	must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetCounters: []journal.Counter{want}}))
-	if s.Crash != nil {
-		crashed := &suite{Stores: s.Crash(t), opts: s.opts, ctx: s.ctx}
-		crashed.wantCounters(t, id, want)
-	}
-	s.Stores = s.Reopen(t)
-	s.wantCounters(t, id, want)
+	s.outlives(t, func(s *suite) { s.wantCounters(t, id, want) })
 }

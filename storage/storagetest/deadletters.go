@@ -24,17 +24,9 @@ func dead(k string, since time.Time) journal.DeadLetter {
 // wantDead reads all dead letters, two at a time.
 func (s *suite) wantDead(t *testing.T, want ...journal.DeadLetterRow) {
 	t.Helper()
-	var got []journal.DeadLetterRow
-	var last journal.DeadLetterRow
-	for {
-		page, err := s.Journal.DeadLetters(s.ctx, last, 2)
-		must(t, err)
-		if len(page) == 0 {
-			break
-		}
-		got = append(got, page...)
-		last = page[len(page)-1]
-	}
+	got := allPages(t, journal.DeadLetterRow{}, func(last journal.DeadLetterRow) ([]journal.DeadLetterRow, error) {
+		return s.Journal.DeadLetters(s.ctx, last, 2)
+	})
 	if !slices.EqualFunc(got, want, func(a, b journal.DeadLetterRow) bool {
 		return a.Identity == b.Identity && a.Key == b.Key && a.Name == b.Name && a.Reason == b.Reason && a.Since.Equal(b.Since)
 	}) {

@@ -33,22 +33,18 @@ func ownersListed(t *testing.T, s *suite) {
 		"a tenant's rest": {journal.OwnerQuery{Tenant: "acme", After: list[0]}, list[1:3]},
 	} {
 		var got []journal.Identity
-		for q := c.q; ; {
-			q.Limit = 2
-			page, err := s.Directory.Owners(s.ctx, q)
+		all := allPages(t, journal.Owner{Fence: journal.Fence{Identity: c.q.After}}, func(last journal.Owner) ([]journal.Owner, error) {
+			q := c.q
+			q.After, q.Limit = last.Identity, 2
+			return s.Directory.Owners(s.ctx, q)
+		})
+		for _, o := range all {
+			got = append(got, o.Identity)
+			one, err := s.Journal.Owner(s.ctx, o.Identity)
 			must(t, err)
-			if len(page) == 0 {
-				break
+			if !one.Since.Equal(o.Since) || one.Fence != o.Fence || one.Head != o.Head || string(one.Hash) != string(o.Hash) {
+				t.Fatalf("listed as %+v, but it is %+v", o, one)
 			}
-			for _, o := range page {
-				got = append(got, o.Identity)
-				one, err := s.Journal.Owner(s.ctx, o.Identity)
-				must(t, err)
-				if !one.Since.Equal(o.Since) || one.Fence != o.Fence || one.Head != o.Head || string(one.Hash) != string(o.Hash) {
-					t.Fatalf("listed as %+v, but it is %+v", o, one)
-				}
-			}
-			q.After = page[len(page)-1].Identity
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", what, got, c.want)

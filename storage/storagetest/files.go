@@ -210,10 +210,5 @@ func filesOutlive(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	want := file("a", at(time.Minute))
 	must(t, s.Journal.Append(s.ctx, f, journal.Batch{SetFiles: []journal.File{want}}))
-	if s.Crash != nil {
-		crashed := &suite{Stores: s.Crash(t), opts: s.opts, ctx: s.ctx}
-		crashed.wantListed(t, "acme", want)
-	}
-	s.Stores = s.Reopen(t)
-	s.wantListed(t, "acme", want)
+	s.outlives(t, func(s *suite) { s.wantListed(t, "acme", want) })
 }

@@ -169,17 +169,13 @@ func keysListed(t *testing.T, s *suite) {
 	}
 	must(t, s.Keys.DestroyKeys(s.ctx, "t3"))
 	var got []string
-	for after := ""; ; after = got[len(got)-1] {
-		page, err := s.Keys.ListKeys(s.ctx, after, 3)
-		must(t, err)
-		if len(page) == 0 {
-			break
-		}
-		for _, r := range page {
-			got = append(got, r.Tenant)
-			if r.Destroyed() != (r.Tenant == "t3") {
-				t.Fatalf("listed %+v", r)
-			}
+	all := allPages(t, journal.KeyRecord{}, func(last journal.KeyRecord) ([]journal.KeyRecord, error) {
+		return s.Keys.ListKeys(s.ctx, last.Tenant, 3)
+	})
+	for _, r := range all {
+		got = append(got, r.Tenant)
+		if r.Destroyed() != (r.Tenant == "t3") {
+			t.Fatalf("listed %+v", r)
 		}
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {

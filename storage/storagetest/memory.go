@@ -3,6 +3,7 @@ package storagetest
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -112,11 +113,7 @@ func cosine(a, b []float32) float32 {
 func (m *Memory) deleteIf(is func(memoryKey, memoryPoint) bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for k, p := range m.points {
-		if is(k, p) {
-			delete(m.points, k)
-		}
-	}
+	maps.DeleteFunc(m.points, is)
 	return nil
 }
 

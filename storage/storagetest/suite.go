@@ -49,9 +49,7 @@ type Stores struct {
 
 // Options sizes the concurrent tests; zero values take the defaults.
 type Options struct {
-	Writers int           // concurrent writers, default 64 in the long tier, else 16
-	Commits int           // commits each of them tries, default 50 in the long tier, else 20
-	Timeout time.Duration // for one test, default one minute
+	Writers int // concurrent writers, default 64 in the long tier, else 16
 }
 
 type suite struct {
@@ -72,15 +70,7 @@ var several = []string{"Audit", "Concurrency", "FencedBulk", "Keys", "Snapshots"
 // runs what can have races: all of it takes five times as long there.
 func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 	t.Helper()
-	if opts.Writers == 0 {
-		opts.Writers = testsize.Of(64, 16)
-	}
-	if opts.Commits == 0 {
-		opts.Commits = testsize.Of(50, 20)
-	}
-	if opts.Timeout == 0 {
-		opts.Timeout = time.Minute
-	}
+	opts.Writers = cmp.Or(opts.Writers, testsize.Of(64, 16))
 	groups := []struct {
 		name     string
 		promises []promise
@@ -105,7 +95,7 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 			}
 			for _, p := range g.promises {
 				t.Run(p.name, func(t *testing.T) {
-					ctx, cancel := context.WithTimeout(t.Context(), opts.Timeout)
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 					defer cancel()
 					p.keep(t, &suite{Stores: open(t), opts: opts, ctx: ctx})
 				})
@@ -200,15 +190,30 @@ func (s *suite) all(t *testing.T, id journal.Identity) []journal.Event {
 
 func readAll(ctx context.Context, t *testing.T, st journal.Store, id journal.Identity) []journal.Event {
 	t.Helper()
-	var out []journal.Event
-	for after := int64(0); ; after = out[len(out)-1].Seq {
-		page, err := st.Events(ctx, id, after, 100)
+	return allPages(t, journal.Event{}, func(last journal.Event) ([]journal.Event, error) { return st.Events(ctx, id, last.Seq, 100) })
+}
+
+// allPages reads a list until a page is empty. next gives the page behind an item, at first behind last.
+func allPages[T any](t *testing.T, last T, next func(last T) ([]T, error)) (all []T) {
+	t.Helper()
+	for {
+		page, err := next(last)
 		must(t, err)
 		if len(page) == 0 {
-			return out
+			return all
 		}
-		out = append(out, page...)
+		all, last = append(all, page...), page[len(page)-1]
 	}
+}
+
+// outlives runs check on what a crash would leave behind, and on the store when it is opened again.
+func (s *suite) outlives(t *testing.T, check func(*suite)) {
+	t.Helper()
+	if s.Crash != nil {
+		check(&suite{Stores: s.Crash(t), opts: s.opts, ctx: s.ctx})
+	}
+	s.Stores = s.Reopen(t)
+	check(s)
 }
 
 // checkGapless holds a journal against INV3: head = max(seq) = count(events).
