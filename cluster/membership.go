@@ -74,7 +74,7 @@ func newMembership(n *Node) (*membership, error) {
 // start opens the port for other nodes. It returns once this node is a member or, if it is routing-only, knows the
 // view.
 func (s *membership) start(ctx context.Context) error {
-	s.client = transport.NewClient(transport.Config{TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout,
+	s.client = transport.NewClient(transport.Config{Self: s.node.cfg.Name, TLS: s.cfg.ClientTLS, Database: s.cfg.Database, Logger: s.log, DialTimeout: s.cfg.PeerTimeout, KeepAlive: s.cfg.PeerTimeout,
 		OnView: func(_ string, version int64) { s.observeVersion(version) }})
 	var err error
 	s.server, err = transport.Listen(ctx, s.cfg.Listen, transport.ServerConfig{TLS: s.cfg.ServerTLS, Database: s.cfg.Database, Logger: s.log, Handler: (*server)(s)})

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	vitalsEvery = time.Second
+	sampleInterval = time.Second
 	// loadWindow is the period over which load is averaged. It is long enough that a burst moves no tenant.
 	loadWindow = 15 * time.Second
 )
@@ -34,7 +34,7 @@ func (v *processStats) observeHealth(wrong bool) {
 }
 
 func (v *processStats) run(ctx context.Context) {
-	t := time.NewTicker(vitalsEvery)
+	t := time.NewTicker(sampleInterval)
 	defer t.Stop()
 	at, used := time.Now(), CPUTime()
 	for {

@@ -16,7 +16,7 @@ import (
 const (
 	defaultGrace = 500 * time.Millisecond
 	// closeTime is what calls get to end after their contexts are cancelled, and
-	// HTTP/2 connections to say goodbye. Grace and it stay below the 2 s promised.
+	// HTTP/2 connections to close after GOAWAY. Grace and it stay below the 2 s promised.
 	closeTime = time.Second
 
 	readHeaderTime = 10 * time.Second

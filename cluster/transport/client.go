@@ -18,7 +18,7 @@ import (
 
 // Config configures a [Client]. Zero values mean the default.
 type Config struct {
-	Self   string       // id (name#boot) of this node, which others log
+	Self   string       // name of this node, which others log
 	TLS    *tls.Config  // of [TLSConfig]; nil: plain text, for loopback only
 	Logger *slog.Logger // nil: silent
 

@@ -147,7 +147,7 @@ func (r *Registry) Tokens(t Tokens) error {
 	}})
 }
 
-// Gateway shows what is open at the node's door.
+// Gateway shows the requests and connections that are open.
 func (r *Registry) Gateway(inFlight, connections func() int64) error {
 	return r.register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "granary_http_requests_in_flight",
 		Help: "HTTP requests in flight, including open streams."}, func() float64 { return float64(inFlight()) }),

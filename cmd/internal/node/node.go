@@ -345,7 +345,7 @@ func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
 	return cmp.Or(n.cfg.Doubles.Embedder, embed.NewBuiltin(0)), embed.NewLegacy(0), nil
 }
 
-// startGateway opens the door last, when everything behind it answers.
+// startGateway starts to serve last, when everything behind it answers.
 func (n *Node) startGateway(ctx context.Context) error {
 	if n.listener == nil {
 		return nil // a node that serves no clients

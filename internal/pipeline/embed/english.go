@@ -26,12 +26,8 @@ func loadEnglish() (n network[int, []int, uselite.Workspace], err error) {
 	if err != nil {
 		return n, fmt.Errorf("load built-in model: %w", err)
 	}
-	model, err := uselite.NewModel(weights)
-	if err != nil {
-		return n, err
-	}
 	tokenizer, err := uselite.NewTokenizer(weights.Vocabulary)
-	n.encode, n.forward = tokenizer.Encode, model.Forward
+	n.encode, n.forward = tokenizer.Encode, uselite.NewModel(weights).Forward
 	n.encodeQuery = func(text string) []int {
 		tokens := tokenizer.Encode(text)
 		return tokens[:min(len(tokens), uselite.MaxTokens)]

@@ -19,11 +19,7 @@ func newTestModel(t testing.TB, k gemm.Kernel) *Model {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := newModel(w, k)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
+	return newModel(w, k)
 }
 
 func bestModel(t testing.TB) *Model {
@@ -201,8 +197,6 @@ func BenchmarkLoad(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, err := NewModel(w); err != nil {
-			b.Fatal(err)
-		}
+		NewModel(w)
 	}
 }

@@ -32,11 +32,9 @@ type packedLayer struct {
 
 // NewModel packs the weights. It keeps w.Embedding and the slices of w's
 // biases and normalisations, which must not be changed afterwards.
-func NewModel(w *Weights) (*Model, error) {
-	return newModel(w, gemm.Best())
-}
+func NewModel(w *Weights) *Model { return newModel(w, gemm.Best()) }
 
-func newModel(w *Weights, k gemm.Kernel) (*Model, error) {
+func newModel(w *Weights, k gemm.Kernel) *Model {
 	m := &Model{
 		embedding: w.Embedding,
 		timing:    timingSignal(w.Freqs),
@@ -48,7 +46,7 @@ func newModel(w *Weights, k gemm.Kernel) (*Model, error) {
 	}
 	resize := packDense(&w.Resize)
 	m.layers[0].resize = &resize
-	return m, nil
+	return m
 }
 
 func packDense(d *Dense) packedDense {
