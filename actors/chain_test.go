@@ -128,7 +128,7 @@ func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 // tamper changes rows behind the store's back.
 func (w *world) tamper(query string) {
 	w.t.Helper()
-	db, err := sql.Open("sqlite", "file:"+w.path)
+	db, err := sql.Open("sqlite", "file:"+w.path+"?_pragma=busy_timeout(60000)") // the store may be writing
 	if err != nil {
 		w.t.Fatal(err)
 	}

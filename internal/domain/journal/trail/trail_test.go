@@ -70,6 +70,9 @@ type world struct {
 	chains map[string]*journal.Chain
 }
 
+// waitForLocks lets a test write beside an open store, which collects garbage in the background.
+const waitForLocks = "?_pragma=busy_timeout(60000)"
+
 // each runs a test over both stores.
 func each(t *testing.T, test func(*world)) {
 	t.Run("embedded", func(t *testing.T) {
@@ -77,7 +80,7 @@ func each(t *testing.T, test func(*world)) {
 		s, err := embedded.Open(t.Context(), embedded.Config{Dir: dir})
 		check(t, err)
 		t.Cleanup(func() { check(t, s.Close()) })
-		db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "granary.db"))
+		db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "granary.db")+waitForLocks)
 		check(t, err)
 		test(newWorld(t, s, db, true))
 	})
@@ -280,7 +283,7 @@ func TestI1_CutOrChangedExportIsNoticed(t *testing.T) {
 	s, err := embedded.Open(t.Context(), embedded.Config{Dir: filepath.Join(dir, "data")})
 	check(t, err)
 	t.Cleanup(func() { check(t, s.Close()) })
-	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "data", "granary.db"))
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "data", "granary.db")+waitForLocks)
 	check(t, err)
 	w := newWorld(t, s, db, true)
 	w.fill()
