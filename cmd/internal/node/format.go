@@ -5,12 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/postgres"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // Nodes of two releases work side by side during an upgrade, and there is a way back for some

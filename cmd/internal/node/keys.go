@@ -5,14 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service/operator"
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/sealed"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // keys are the keys of tenants as operators see them.

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/gossip"
@@ -22,8 +24,6 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-
-	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // operators is the cluster as operators see and steer it.
@@ -176,7 +176,7 @@ func (o *operators) View(context.Context) (*v1.ClusterView, error) {
 	out := &v1.ClusterView{Version: v.Version, Round: int32(v.Round), RoundCount: protocol.Rounds, Fingerprint: v.Fingerprint, CommitTime: rpc.Timestamp(v.CommittedAt)}
 	for i := range v.Members {
 		m := &v.Members[i]
-		out.Members = append(out.Members, &v1.ViewMember{Node: rpc.NodesPrefix + m.Name, Id: m.NodeID.String(), Address: m.Addr, Zone: m.Zone, State: nodeStates[m.State]})
+		out.Members = append(out.Members, &v1.ViewMember{Node: rpc.NodesPrefix + m.Name, Id: m.String(), Address: m.Addr, Zone: m.Zone, State: nodeStates[m.State]})
 	}
 	for _, x := range v.Overrides {
 		out.Overrides = append(out.Overrides, &v1.ViewOverride{Tenant: rpc.TenantsPrefix + x.Tenant, Node: rpc.NodesPrefix + x.Node, Automatic: x.Auto})

@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
+	"strings"
 	"time"
 
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/pipeline/fetch"
 )
 
 // Status is the cause of an error that a response's status gave.
@@ -28,7 +29,7 @@ func StatusOf(err error) int {
 
 // StatusError classifies a response that is no success. Its body is not quoted, because it may echo the request.
 func StatusError(resp *http.Response) *connector.Error {
-	e := &connector.Error{Err: Status(resp.StatusCode), RetryAfter: fetch.RetryAfter(resp)}
+	e := &connector.Error{Err: Status(resp.StatusCode), RetryAfter: retryAfter(resp.Header.Get("Retry-After"))}
 	switch code := resp.StatusCode; {
 	case code == http.StatusUnauthorized:
 		e.Kind, e.Message = connector.WrongCredentials, "the server rejected the credentials"
@@ -48,6 +49,17 @@ func StatusError(resp *http.Response) *connector.Error {
 	}
 	e.Message += fmt.Sprintf(" (%v)", e.Err)
 	return e
+}
+
+func retryAfter(value string) time.Duration {
+	const day = 24 * time.Hour
+	if n, err := strconv.ParseUint(strings.TrimSpace(value), 10, 32); err == nil {
+		return min(time.Duration(n)*time.Second, day)
+	}
+	if t, err := http.ParseTime(value); err == nil {
+		return min(max(time.Until(t), 0), day)
+	}
+	return 0
 }
 
 // TransportError classifies a request without a complete response. The cause's text is left out, because it
