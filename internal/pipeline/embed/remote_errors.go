@@ -8,12 +8,16 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Reasons of a [pipeline.Error] to which a remote embedder reacts. Package service has the others.
+// Reasons of a [pipeline.Error] from a remote embedder.
 const (
-	ReasonRateLimited = "EMBEDDER_RATE_LIMITED" // retryable; see service.RetryAfter
-	ReasonTimeout     = "EMBEDDER_TIMEOUT"      // retryable
-	ReasonWrongDims   = "EMBEDDER_WRONG_DIMS"   // retryable, once the model is the configured one
-	ReasonBadResponse = "EMBEDDER_BAD_RESPONSE" // retryable: malformed response
+	ReasonRateLimited  = "EMBEDDER_RATE_LIMITED" // retryable; see service.RetryAfter
+	ReasonUnavailable  = "EMBEDDER_UNAVAILABLE"  // retryable: no connection, 5xx or truncated response
+	ReasonTimeout      = "EMBEDDER_TIMEOUT"      // retryable
+	ReasonUnauthorized = "EMBEDDER_UNAUTHORIZED" // retryable, once an operator has fixed the key
+	ReasonNotFound     = "EMBEDDER_NOT_FOUND"    // retryable, once the model is installed
+	ReasonRejected     = "EMBEDDER_REJECTED"     // retryable: the server rejects every request
+	ReasonWrongDims    = "EMBEDDER_WRONG_DIMS"   // retryable, once the model is the configured one
+	ReasonBadResponse  = "EMBEDDER_BAD_RESPONSE" // retryable: malformed response
 )
 
 // isTooLarge reports whether a request exceeds the account's rate limit by itself.

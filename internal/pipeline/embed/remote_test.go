@@ -110,14 +110,14 @@ func TestWhateverIsWrongWithAServiceMayPass(t *testing.T) {
 		reason  string
 	}{
 		"429":         {status(429), ReasonRateLimited},
-		"500":         {status(500), "EMBEDDER_UNAVAILABLE"},
-		"503":         {status(503), "EMBEDDER_UNAVAILABLE"},
-		"401":         {status(401), "EMBEDDER_UNAUTHORIZED"},
-		"402":         {status(402), "EMBEDDER_REJECTED"},
-		"404":         {status(404), "EMBEDDER_NOT_FOUND"},
-		"400":         {status(400), "EMBEDDER_REJECTED"},
-		"redirect":    {status(307, "Location", "/elsewhere"), "EMBEDDER_REJECTED"},
-		"truncated":   {cut, "EMBEDDER_UNAVAILABLE"},
+		"500":         {status(500), ReasonUnavailable},
+		"503":         {status(503), ReasonUnavailable},
+		"401":         {status(401), ReasonUnauthorized},
+		"402":         {status(402), ReasonRejected},
+		"404":         {status(404), ReasonNotFound},
+		"400":         {status(400), ReasonRejected},
+		"redirect":    {status(307, "Location", "/elsewhere"), ReasonRejected},
+		"truncated":   {cut, ReasonUnavailable},
 		"not JSON":    {body("<html>"), ReasonBadResponse},
 		"NaN":         {body(`{"data":[{"index":0,"embedding":[NaN,1,0]}]}`), ReasonBadResponse},
 		"overflow":    {body(`{"data":[{"index":0,"embedding":[1e999,1,0]}]}`), ReasonBadResponse},
@@ -238,7 +238,7 @@ func TestRemoteUnreachableServerIsRetryable(t *testing.T) {
 	t.Cleanup(o.Close)
 	server.Close()
 	_, err = o.Query(t.Context(), Input{Text: "x"})
-	if e, ok := errors.AsType[*pipeline.Error](err); !ok || e.Reason != "EMBEDDER_UNAVAILABLE" || !e.Retryable {
+	if e, ok := errors.AsType[*pipeline.Error](err); !ok || e.Reason != ReasonUnavailable || !e.Retryable {
 		t.Errorf("got %v", err)
 	}
 }

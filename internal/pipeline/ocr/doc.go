@@ -22,8 +22,16 @@ const DefaultPageTime = 2 * time.Minute
 // maxOutputBytes limits the OCR output for one image.
 const maxOutputBytes = 64 << 20
 
-// ReasonUnavailable means that the program does not run, or that the service cannot be reached. It is retryable.
-const ReasonUnavailable = "OCR_UNAVAILABLE"
+// Reasons of failures, all retryable. Tesseract has only the first.
+const (
+	ReasonUnavailable  = "OCR_UNAVAILABLE" // the program does not run, or the service cannot be reached
+	ReasonTimeout      = "OCR_TIMEOUT"
+	ReasonRateLimited  = "OCR_RATE_LIMITED"
+	ReasonUnauthorized = "OCR_UNAUTHORIZED"
+	ReasonNotFound     = "OCR_NOT_FOUND"
+	ReasonRejected     = "OCR_REJECTED"
+	ReasonBadResponse  = "OCR_BAD_RESPONSE"
+)
 
 func unreadable(cause error) error {
 	return &pipeline.Error{Stage: "parse", Reason: parse.ReasonMalformed, Message: "the image is corrupt or too large for OCR", Err: cause}

@@ -122,8 +122,8 @@ func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
 	if out, err := read(t, p, by, data); err != nil || out.Text != "Roggen\n\nHafer" || out.Blocks[1].Page != 2 {
 		t.Errorf("%+v, %v", out, err)
 	}
-	for code, reason := range map[int64]string{503: ReasonUnavailable, 401: "OCR_UNAUTHORIZED", 404: "OCR_NOT_FOUND", 429: "OCR_RATE_LIMITED",
-		400: "OCR_REJECTED", 200: "OCR_BAD_RESPONSE", 422: parse.ReasonMalformed} {
+	for code, reason := range map[int64]string{503: ReasonUnavailable, 401: ReasonUnauthorized, 404: ReasonNotFound, 429: ReasonRateLimited,
+		400: ReasonRejected, 200: ReasonBadResponse, 422: parse.ReasonMalformed} {
 		status.Store(code)
 		_, err := read(t, p, by, data)
 		wantFailure(t, err, reason, code != 422)
