@@ -117,9 +117,10 @@ rm -rf "$scratch"
 # `go tool nm -size` of a test binary must show no smaller function outside the package and its importers.
 # The ring that partitions are placed by is built by one goroutine, in a library without
 # generic functions: there the detector would take a tenth of the time of all tests of clusters.
-# Unsafe pointers are checked in our own code only. Each -gcflags replaces those of goenv.sh.
+# Without inlining (-l), packages compile a third faster. Unsafe pointers are checked in our own code only.
+# Each -gcflags replaces those of goenv.sh.
 race=(
-	CGO_ENABLED=1 go test -race '-gcflags=all=-dwarf=false -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false'
+	CGO_ENABLED=1 go test -race '-gcflags=all=-dwarf=false -l -d=checkptr=0' '-gcflags=granary.dev/...=-dwarf=false -l'
 	-gcflags={modernc.org/{sqlite/lib,libc,memory},github.com/buraksezer/consistent}'=-dwarf=false -race=false'
 )
 # The detector's build for x86-64-v3 uses SIMD instructions, and links without a search of libgcc.
@@ -136,6 +137,9 @@ export GORACE="atexit_sleep_ms=0 clear_shadow_mmap_threshold=$((2 << 20)) ${GORA
 mkdir -p build
 log=build/test.log
 : >"$log"
+
+# Compile the server first: the two go commands below would each do it.
+GOGC=300 go list -export -deps ./cmd/granary >/dev/null
 
 # The end-to-end tests start the binary as a process; the other tests find its races. They mostly
 # wait for leases and restarts, so they run beside the others. The browser tests follow them,
