@@ -14,6 +14,7 @@ import (
 
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -213,7 +214,7 @@ func TestUnreachableNodeFailsFast_E5(t *testing.T) {
 	})
 }
 
-func TestHundredsOfRedialsLeakNothing(t *testing.T) {
+func TestRedialsLeakNothing(t *testing.T) {
 	noLeaks(t)
 	n := serve(t, transport.ServerConfig{Handler: &handler{}})
 	p := newProxy(t, n.addr)
@@ -221,7 +222,8 @@ func TestHundredsOfRedialsLeakNothing(t *testing.T) {
 	c.SetBackoff(time.Millisecond)
 	outcome(t, c, p.addr, request("x"))
 	base := runtime.NumGoroutine()
-	for range 300 {
+	redials := testsize.Of[int64](300, 50)
+	for range redials {
 		before := p.dials.Load()
 		p.cut()
 		until(t, "a new connection", func() bool {
@@ -236,7 +238,7 @@ func TestHundredsOfRedialsLeakNothing(t *testing.T) {
 	p.cut()
 	until(t, "dials fail", func() bool {
 		_, err := c.Call(t.Context(), p.addr, request("x"))
-		return err != nil && p.dials.Load() > before+300
+		return err != nil && p.dials.Load() > before+redials
 	})
 	until(t, "goroutines have ended", func() bool { return runtime.NumGoroutine() <= base })
 }

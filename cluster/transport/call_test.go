@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -66,9 +67,9 @@ func TestCallWithoutADeadlineTellsNone(t *testing.T) {
 	}
 }
 
-func TestTenThousandConcurrentCallsGetEachTheirOwnReply(t *testing.T) {
+func TestThousandsOfConcurrentCallsGetEachTheirOwnReply(t *testing.T) {
 	noLeaks(t)
-	const calls = 10_000
+	calls := testsize.Of(10_000, 1000)
 	var arrived sync.WaitGroup
 	arrived.Add(calls)
 	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
@@ -258,7 +259,7 @@ func TestCancelStormLeavesTheStreamAndItsRoomWhole(t *testing.T) {
 	var callers sync.WaitGroup
 	for i := range 64 {
 		callers.Go(func() {
-			for j := range 100 {
+			for j := range testsize.Of(100, 20) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration((i+j)%5)*time.Millisecond/2)
 				body := "hang"
 				if j%10 == 0 {

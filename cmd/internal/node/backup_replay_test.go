@@ -11,13 +11,17 @@ import (
 
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T) {
 	t.Parallel()
 	t.Run("embedded", func(t *testing.T) { testReplay(t, "", "--data", t.TempDir()) })
-	t.Run("postgres", func(t *testing.T) { testReplay(t, pg.Database(t), "--store", pg.EmptyDatabase(t)) })
+	t.Run("postgres", func(t *testing.T) {
+		testsize.Long(t)
+		testReplay(t, pg.Database(t), "--store", pg.EmptyDatabase(t))
+	})
 }
 
 func testReplay(t *testing.T, original, targetFlag, target string) {

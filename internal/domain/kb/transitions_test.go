@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/testsize"
 )
 
 // few limits, so that random sequences meet them.
@@ -51,10 +52,10 @@ var reached = []string{"kb.created", "kb.updated", "kb.delete_requested", "kb.de
 
 func TestRandomCommandsKeepEveryInvariant_INV12_C1_C2_C4(t *testing.T) {
 	observed := make(map[string]int)
-	missing := reached
-	for round := 0; len(missing) > 0 && round < 50 && !t.Failed(); round++ {
+	missing := testsize.Of(slices.Clone(reached), nil) // the rare states take several rounds
+	for round := 0; (round == 0 || len(missing) > 0) && round < 50 && !t.Failed(); round++ {
 		rapid.Check(t, func(t *rapid.T) { walk(t, observed) })
-		missing = slices.DeleteFunc(slices.Clone(reached), func(what string) bool { return observed[what] > 0 })
+		missing = slices.DeleteFunc(missing, func(what string) bool { return observed[what] > 0 })
 	}
 	if len(missing) > 0 {
 		t.Errorf("no random sequence reached %v: %v", missing, observed)

@@ -21,6 +21,7 @@ import (
 
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/domain/journal/trail"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
 	"granary.dev/granary/storage/pgtest"
@@ -85,6 +86,7 @@ func each(t *testing.T, test func(*world)) {
 		test(newWorld(t, s, db, true))
 	})
 	t.Run("postgres", func(t *testing.T) {
+		testsize.Long(t)
 		url := shared.Database(t)
 		s, err := postgres.Open(t.Context(), postgres.Config{URL: postgres.Secret(url)})
 		check(t, err)

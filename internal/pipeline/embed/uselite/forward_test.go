@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/embed/gemm"
+	"granary.dev/granary/internal/testsize"
 )
 
 // newTestModel returns the built-in model with the given kernel.
@@ -114,7 +115,7 @@ func TestQuantisedModelStaysCloseToFloat32(t *testing.T) {
 func TestModelsAgreeAcrossKernels(t *testing.T) {
 	a, b := bestModel(t), newTestModel(t, gemm.Generic())
 	for i, s := range readSamples(t, "testdata/tokens.json") {
-		if i%4 != 0 || len(s.Tokens) == 0 { // plain Go is slow
+		if i%testsize.Of(4, 32) != 0 || len(s.Tokens) == 0 { // plain Go is slow
 			continue
 		}
 		if c := cosine(embedOne(t, a, s.Text), embedOne(t, b, s.Text)); c < 0.99999 {
