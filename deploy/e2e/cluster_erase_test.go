@@ -194,6 +194,7 @@ func (w *watchers) reading() error {
 // the other, no question asked after an acknowledgement is answered with what was deleted, by
 // no node, and not by "not modified" either.
 func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	operators, users := c.parties(t, "acme")

@@ -20,6 +20,7 @@ import (
 // C2, B4: of many uploads through three nodes with one place left, or room for
 // exactly one, exactly one wins, while a node is killed; a recount finds no drift.
 func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	who := c.tenants(t, 2)
@@ -32,7 +33,7 @@ func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 		t.Fatal(err)
 	}
 	const size = 2000
-	uploads := testsize.Of(1000, 200)
+	const uploads = 1000
 	for i, limits := range []*v1.TenantLimits{{DocumentsPerKnowledgeBase: 1}, {StorageBytes: size}} {
 		reason := []string{"DOCUMENT_LIMIT", "STORAGE_LIMIT"}[i]
 		operator := c.client(tenant{name: who[i].name, token: token.Reveal(), marker: who[i].marker}, who, &leaks{})

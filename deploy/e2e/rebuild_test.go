@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // N1: a server that is killed in the middle of a rebuild goes on with it by itself. Searches
 // by meaning work meanwhile and afterwards.
 func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
 	const documents = 40
 	data, addr := t.TempDir(), freePort(t)
