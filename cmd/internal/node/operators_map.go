@@ -5,11 +5,11 @@ import (
 	"context"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/gateway/service/operator"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // How much of one node is on the map.

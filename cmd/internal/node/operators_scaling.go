@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cluster/scaling"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-
-	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // survey is how the groups of the cluster are doing.
