@@ -43,6 +43,8 @@ func (w *world) shardHeads() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.shards())), isPage)
 }
 
+// shardsWith counts the values that contain a word. A page stores an id and its random attempt without a separator,
+// so a test that looks for note50 must have no note5.
 func (w *world) shardsWith(word string) (n int) {
 	for _, content := range w.shards() {
 		if strings.Contains(content, word) {
@@ -56,11 +58,11 @@ func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 	t.Parallel()
 	bubble(t, setup{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, w *world) {
 		c := w.created("notes")
-		c.queueNotes(w, 0, 120)()
+		c.queueNotes(w, 10, 130)()
 		time.Sleep(20 * time.Second)
 		before := w.shards()
 		if len(w.shardHeads()) != 3 || w.shardsWith("day50x") != 1 || w.shardsWith("note50") != 1 {
-			t.Fatalf("shards: %v", w.shardHeads())
+			t.Fatalf("shards: %v; %d values have the word, %d the id", w.shardHeads(), w.shardsWith("day50x"), w.shardsWith("note50"))
 		}
 		w.faults.on("Append", func(o op, do func() error) error {
 			if carrying("document.deleted")(o) && w.shardsWith("day50x") > 0 {
@@ -77,7 +79,7 @@ func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 		}
 		w.crash()
 		reads := w.faults.count("VectorsByHash")
-		c.wantNotes(0, 120, 50)
+		c.wantNotes(10, 130, 50)
 		c.wantNearest("the note of day51x")
 		if n := w.faults.count("VectorsByHash") - reads; n > 0 {
 			t.Errorf("the load read vectors %d times", n)
@@ -93,30 +95,30 @@ func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string]func(name, content string) bool{
-		"its page": func(_, content string) bool { return strings.Contains(content, "note20") },
-		"its head": func(_, content string) bool { return strings.Contains(content, "day20x") },
+		"its page": func(_, content string) bool { return strings.Contains(content, "note30") },
+		"its head": func(_, content string) bool { return strings.Contains(content, "day30x") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, setup{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, w *world) {
 				c := w.created("notes")
-				c.queueNotes(w, 0, 48)()
+				c.queueNotes(w, 10, 58)()
 				time.Sleep(20 * time.Second)
 				var fence journal.Fence
 				w.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
-				c.version("note0", "the note of day0y")
+				c.version("note10", "the note of day10y")
 				for name, content := range w.shards() {
 					if lost(name, content) {
 						c.do(w.disk.ChangeIndexShards(t.Context(), fence, journal.ShardChange{Remove: []string{name}}))
 					}
 				}
-				c.do(c.remove("note20"))
-				if time.Sleep(time.Second); w.count("notes", "document.deleted") != 1 || w.shardsWith("day20x")+w.shardsWith("note20") > 0 {
+				c.do(c.remove("note30"))
+				if time.Sleep(time.Second); w.count("notes", "document.deleted") != 1 || w.shardsWith("day30x")+w.shardsWith("note30") > 0 {
 					t.Error("the document is not erased")
 				}
-				if w.restart(); w.shardsWith("day21x") != 1 {
+				if w.restart(); w.shardsWith("day31x") != 1 {
 					t.Error("the shard was not rebuilt")
 				}
-				c.wantNotes(1, 48, 20)
+				c.wantNotes(11, 58, 30)
 			})
 		})
 	}
