@@ -1,7 +1,9 @@
 package kb_test
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -187,7 +189,10 @@ func (m *machine) comingFrom(origin string) *kb.Document {
 func (m *machine) judgeMeant(r kb.AddRequest, a kb.Addition, d *kb.Document) {
 	named := r.ID == d.ID || r.Origin != "" && r.Origin == d.Origin || r.Source.URL != "" && r.Source.URL == d.Origin
 	same := r.ID == "" && r.Origin == "" && r.Source.SHA256 != "" && r.Source.SHA256 == d.Source.SHA256 && r.Name == d.Name
-	if !named && !same {
+	// An id that another origin has is extended by a hash, which still names the document after its origin is cleared.
+	sum := sha256.Sum256([]byte(r.Origin))
+	derived := d.Origin == "" && d.ID == fmt.Sprintf("%s-%x", r.ID, sum[:4])
+	if !named && !same && !derived {
 		m.Fatalf("%s was taken for %s (K1)", image(m, r.Source), image(m, d))
 	}
 	if r.Origin != "" && d.Origin != "" && r.Origin != d.Origin {
