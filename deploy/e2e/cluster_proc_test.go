@@ -114,16 +114,13 @@ func newCluster(t *testing.T, o clusterOptions) *cluster {
 
 func (c *cluster) startPostgres(t *testing.T, o clusterOptions) {
 	t.Helper()
-	home, err := copyPostgresTemplate()
-	pgtest.SkipWithout(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(home)) })
-	options := pgtest.Options{Home: home, TCP: true, Fsync: o.fsync}
+	options := pgtest.Options{Home: postgresTemplate.Copy(t), TCP: true, Fsync: o.fsync}
 	within := func(do func() error) error { return do() }
 	if c.network != nil {
 		options.Settings = append(options.Settings, "listen_addresses=127.0.0.1,"+c.network.address(postgresHost))
 		within = c.network.within(postgresHost)
 	}
-	err = within(func() (err error) {
+	err := within(func() (err error) {
 		c.pg, err = pgtest.Start(context.WithoutCancel(t.Context()), options)
 		return err
 	})

@@ -27,11 +27,12 @@ import (
 	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
+	"granary.dev/granary/storage/pgtest"
 )
 
 var (
-	binary    string // the granary binary under test
-	sharedDir string // for files that several tests use
+	binary           string // the granary binary under test
+	postgresTemplate pgtest.Template
 )
 
 func TestMain(m *testing.M) {
@@ -45,11 +46,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	_ = os.Setenv("GRANARY_MODELS_DIR", "/nonexistent") // never the models that the user has downloaded
-	if sharedDir, err = os.MkdirTemp("", "granary-e2e-"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	defer os.RemoveAll(sharedDir)
+	defer postgresTemplate.Close()
 	m.Run()
 }
 

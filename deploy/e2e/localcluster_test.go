@@ -21,7 +21,6 @@ import (
 
 	"granary.dev/granary/internal/porttest"
 	"granary.dev/granary/internal/testsize"
-	"granary.dev/granary/storage/pgtest"
 )
 
 // local is a run of what `make cluster` runs.
@@ -134,8 +133,7 @@ func awaitGone(t *testing.T, pids map[string]int) {
 func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testing.T) {
 	testsize.Long(t)
 	sideBySide(t)
-	_, err := postgresTemplate()
-	pgtest.SkipWithout(t, err)
+	postgresTemplate.Copy(t) // skips the test without PostgreSQL
 	base, err := os.MkdirTemp("", "granary-local-") // PostgreSQL's account may have to enter it
 	if err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 		p.(*pool).Close()
 		return true
 	})
-	if err := errors.Join(shared.Close(), goleak.Find()); err != nil {
+	if err := errors.Join(shared.Close(), emptyServer.Close(), goleak.Find()); err != nil {
 		slog.Error("after the tests", "err", err)
 		code = max(code, 1)
 	}

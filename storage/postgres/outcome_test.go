@@ -158,9 +158,12 @@ func TestServerErrorsSayWhatIsKnown(t *testing.T) {
 	}
 }
 
+var emptyServer pgtest.Template
+
 // ownServer is a server that a test may stop.
 func ownServer(t *testing.T, opts pgtest.Options) *pgtest.Server {
 	t.Helper()
+	opts.Home = emptyServer.Copy(t)
 	srv, err := pgtest.Start(t.Context(), opts)
 	pgtest.SkipWithout(t, err)
 	t.Cleanup(func() {
