@@ -46,7 +46,7 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 		if c.rule == nil {
 			wider = nil
 		}
-		for _, edition := range [][2]string{{"public.pdf", "%PDF-1.4\ncut off"}, {"public.txt", "The plan is public."}} {
+		for _, edition := range [][2]string{{"public.docx", "PK\x03\x04 cut off"}, {"public.txt", "The plan is public."}} {
 			ok(w.admin.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(edition[1])},
 				Spec: &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: c.id, DisplayName: edition[0], Access: wider, Metadata: map[string]string{"name": "public"}}}))(t)
 			awaitIdle(t, w.admin, w.kb)
