@@ -172,18 +172,20 @@ flags=(-vet=off -p 3 -parallel 3 -timeout "$timeout" ${TESTFLAGS:-})
 run go -C cmd/granary-kms test "${flags[@]}" ./...
 run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
 # The slowest packages start first, so that none is left running alone at the end.
-run go test "${flags[@]}" $(packages ./cmd/internal/{combinations,node} ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
+all=$(packages ./cmd/internal/{combinations,node} ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
 
 # The race detector makes a test five times slower. The long tier pays that for all packages except those that
-# start no goroutine. The default tier pays it for the concurrent packages, and for the concurrent tests of grains,
-# the index and the embedded store.
+# start no goroutine. The default tier runs the concurrent packages only with it. It repeats with it the tests of
+# cluster, some of which measure memory, and the concurrent tests of grains, the index and the embedded store.
 if [ -n "${GRANARY_TEST_LONG:-}" ]; then
 	sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
-	run env "${race[@]}" "${flags[@]}" $(packages ./cmd/internal/node ./actors ./... | grep -vE "$sequential")
+	run go test "${flags[@]}" $all
+	run env "${race[@]}" "${flags[@]}" $(grep -vE "$sequential" <<<"$all")
 else
-	run env "${race[@]}" "${flags[@]}" ./cluster ./cluster/transport ./actors/{grain,ingest,ratelimit,sched,supervise,webhook} \
-		./gateway/{audit,auth,caller} ./internal/{breaker,cache}
-	run env "${race[@]}" "${flags[@]}" -run 'AtOnce|Concurren|Conformance|Parallel|While|_(A1|E5)' ./actors ./internal/search ./storage/embedded
+	concurrent='/(cluster/transport|actors/(grain|ingest|ratelimit|sched|supervise|webhook)|gateway/(audit|auth|caller)|internal/(breaker|cache))$'
+	run go test "${flags[@]}" $(grep -vE "$concurrent" <<<"$all")
+	run env "${race[@]}" "${flags[@]}" ./cluster $(grep -E "$concurrent" <<<"$all")
+	run env "${race[@]}" "${flags[@]}" -run 'AtOnce|Concurren|Conformance/Concurrency|Parallel|While|_(A1|E5)' ./actors ./internal/search ./storage/embedded
 fi
 wait "$beside" || failed=1
 trap - EXIT

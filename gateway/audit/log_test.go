@@ -335,9 +335,8 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 }
 
 func TestI1_WriteCutAtAnyByteLosesNothingThatWasAcknowledged(t *testing.T) {
-	testsize.Large(t)
 	whole := int64(len(appendFrame(nil, clean(call("acme", 100)))))
-	for cut := int64(1); cut <= whole; cut += 7 {
+	for cut := int64(1); cut <= whole; cut += testsize.Of[int64](7, 31) {
 		s, dir := newStore(t), t.TempDir()
 		s.away.Store(true)
 		d := &failing{disk: osDisk{dir}}
