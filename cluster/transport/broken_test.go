@@ -53,7 +53,7 @@ func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 	p := newProxy(t, n.addr)
 	c := dial(t, transport.Config{})
 	c.SetBackoff(time.Millisecond)
-	const cuts = 40
+	cuts := testsize.Of(40, 10)
 	var answered, notSent, lost atomic.Int64
 	stop := make(chan struct{})
 	// Bounded by the wait for each cut: a busy machine may be long at it as a whole.

@@ -12,6 +12,7 @@ import (
 
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/internal/porttest"
+	"granary.dev/granary/internal/testsize"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -149,7 +150,8 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 			}
 		})
 	}
-	for range 20 {
+	restarts := testsize.Of(20, 5)
+	for range restarts {
 		before := answered.Load()
 		until(t, "calls are answered", func() bool { return answered.Load() > before+100 })
 		if err := n.Stop(ctx); err != nil {
@@ -160,5 +162,5 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 	}
 	close(stop)
 	callers.Wait()
-	t.Logf("20 restarts: %d answered, %d refused, %d not sent", answered.Load(), refused.Load(), notSent.Load())
+	t.Logf("%d restarts: %d answered, %d refused, %d not sent", restarts, answered.Load(), refused.Load(), notSent.Load())
 }

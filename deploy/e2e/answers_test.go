@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/testsize"
 )
 
 // modelConfig returns a configuration file for a server whose LLM always writes the same answer.
@@ -24,6 +25,7 @@ func modelConfig(t *testing.T) string {
 
 // People and OpenAI's packages get answers with citations from a server that has a model.
 func TestL3_PeopleAndProgramsGetAnswers(t *testing.T) {
+	testsize.Long(t)
 	u := newUser(t, "--config", modelConfig(t))
 	u.run(0, "", "kb", "create", "handbook")
 	u.run(0, "", "doc", "add", "handbook", "docs/leave.md", "--wait")

@@ -58,7 +58,6 @@ type chaos struct {
 
 const (
 	chaosTenants = 3
-	chaosKBs     = 2 // of each tenant, a round
 	chaosClients = 3 // of each knowledge base
 	settleTime   = 60 * time.Second
 )
@@ -137,7 +136,7 @@ func (ch *chaos) round(number, faults int) {
 // workers makes the round's knowledge bases, of equal names for all tenants, and their clients.
 func (ch *chaos) workers(ctx context.Context, l *load) (bases []*shared, workers []*worker) {
 	for _, tn := range ch.tenants {
-		for k := range chaosKBs {
+		for k := range testsize.Of(2, 1) {
 			s := &shared{base: base{tn.name, fmt.Sprintf("%s-kb-%d", l.round, k+1)}}
 			for n := range chaosClients {
 				w := &worker{load: l, client: ch.cluster.client(tn, ch.tenants, ch.leaks), shared: s, number: len(workers),
@@ -335,6 +334,6 @@ func TestClusterUnderProcessFaultsLosesNothing_A4_E5(t *testing.T) {
 	if longForm() {
 		nodes, lanes, freeze = 5, 3, 30*time.Second
 	}
-	c := newCluster(t, clusterOptions{nodes: nodes, seed: seedOf(t)})
+	c := newCluster(t, clusterOptions{nodes: nodes, seed: seedOf(t), config: testsize.Of("", withoutExtras)})
 	newChaos(t, c, newNemesis(c, lanes, c.processFaults(freeze))).run(faultsOf(testsize.Of(10, 8), .6))
 }

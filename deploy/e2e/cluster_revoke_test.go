@@ -42,6 +42,7 @@ type hardship struct {
 // whether it dies at once or a node has stood still meanwhile; and what is committed
 // after that second is shown on no open stream.
 func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
+	testsize.Long(t)
 	sideBySide(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	r := newRevocations(t, c)
@@ -52,12 +53,7 @@ func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
 		{name: "the owner stands still", freeze: 2, awake: 2 * time.Second},
 		{name: "the owner is killed after it", kill: true},
 	} {
-		t.Run(h.name, func(t *testing.T) {
-			if h.freeze == 3 {
-				testsize.Long(t)
-			}
-			r.run(t, i+1, h)
-		})
+		t.Run(h.name, func(t *testing.T) { r.run(t, i+1, h) })
 	}
 }
 

@@ -28,8 +28,8 @@ func TestTheConsole_J1_J3(t *testing.T) {
 		without(t, fmt.Errorf("%w: %s", err, out))
 	}
 	python := filepath.Join(root, "clients", "python", "src") + string(os.PathListSeparator) + pythonTools(t, "clients").dir
-	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test", "--workers=2")
-	c.Args = append(c.Args, testsize.Of(nil, []string{"--grep-invert=@long"})...)
+	c := exec.CommandContext(t.Context(), "node", "node_modules/@playwright/test/cli.js", "test")
+	c.Args = append(c.Args, testsize.Of("--workers=2", "--grep-invert=@long"))
 	c.Dir = filepath.Join(root, "gateway", "console", "web")
 	c.Env = append(os.Environ(), "CONSOLE_TEST_BINARY="+binary, "CONSOLE_TEST_QUICK="+cmp.Or(os.Getenv("CONSOLE_TEST_QUICK"), "1"),
 		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")

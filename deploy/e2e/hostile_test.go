@@ -50,15 +50,11 @@ func hostileSet(t *testing.T, short bool) []hostile {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))
-	cuts, bait := 4, 100_000
-	if short {
-		cuts, bait = 1, 20_000
-	}
-	all := slices.Concat(damaged(r, cuts), bombs(), deep(), wrongTypes(), evilPDFs(), baits(bait))
-	if short { // these two may use up a parser's CPU time
+	all := slices.Concat(damaged(r, testsize.Of(4, 1)), wrongTypes(), evilPDFs())
+	if short { // these two may use up a parser's CPU time; the tests of parsers have their own large inputs
 		all = slices.DeleteFunc(all, func(h hostile) bool { return h.name == "flate.pdf" || h.name == "form-self.pdf" })
 	} else {
-		all = append(all, longLines()...)
+		all = slices.Concat(all, bombs(), deep(), baits(100_000), longLines())
 	}
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all

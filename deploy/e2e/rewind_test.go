@@ -179,6 +179,7 @@ func (d *rewindDrill) checkReports() {
 
 // O2: a node on a promoted base backup knows the original's nodes, and must not reach them.
 func TestANodeOnACopyLeavesTheOriginalAlone_O2(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	c := newCluster(t, clusterOptions{nodes: 1, standby: true, config: withoutExtras})
 	original := c.members[0]

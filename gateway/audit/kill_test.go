@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/embedded"
 )
 
@@ -63,7 +64,7 @@ func TestI1_KillBetweenTheLocalWriteAndTheStoreLosesAndDoublesNothing(t *testing
 		t.Skip("starts processes")
 	}
 	dir, acked, first := t.TempDir(), make(map[string]bool), 0
-	for range 6 {
+	for range testsize.Of(6, 2) {
 		cmd := exec.CommandContext(t.Context(), os.Args[0])
 		cmd.Env = append(os.Environ(), "GRANARY_AUDIT_CHILD="+dir, fmt.Sprint("GRANARY_AUDIT_FIRST=", first))
 		cmd.Stderr = os.Stderr

@@ -142,6 +142,7 @@ func FuzzLoad(f *testing.F) {
 }
 
 func TestP5_ATenThousandChunkSnapshotLoadsQuickly(t *testing.T) {
+	testsize.Long(t)
 	testsize.Large(t)
 	if testing.Short() {
 		t.Skip("builds 10k chunks")

@@ -80,7 +80,7 @@ func vectorView(t testing.TB, vectors [][]float32, perDoc int) *View {
 func TestP4_RecallAgainstExactFloatsIsOneOnClusteredData(t *testing.T) {
 	testsize.Large(t)
 	const n, queries, top = 6000, 60, 10
-	for _, dims := range []int{100, 384, 512} {
+	for _, dims := range testsize.Of([]int{100, 384, 512}, []int{100}) {
 		random := rand.New(rand.NewPCG(uint64(dims), 7))
 		all := clustered(random, n+queries, dims, 40)
 		vectors, asked := all[:n], all[n:]

@@ -2,7 +2,7 @@
 //
 // `make test` runs each scenario once, at a small size. `make test-long` sets GRANARY_TEST_LONG=1 and adds
 // repetition: more seeds and crash points, full sizes, and the same scenario over every store and protocol.
-// Both tiers run all tests without the race detector first. Repetition shows the detector no new code,
+// The long tier runs all tests without the race detector first. Repetition shows the detector no new code,
 // so sizes are always reduced under it.
 package testsize
 
@@ -20,7 +20,7 @@ func Of[T any](full, reduced T) T {
 }
 
 // Long skips a test outside the long tier. It is for tests that repeat, with another store, protocol or size,
-// what a test of `make test` proves.
+// or through a whole cluster, what tests of `make test` prove.
 func Long(t testing.TB) {
 	t.Helper()
 	if !isLong() {

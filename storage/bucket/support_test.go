@@ -21,6 +21,7 @@ import (
 	"granary.dev/granary/internal/domain/journal"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/internal/s3/s3test"
+	"granary.dev/granary/internal/testsize"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
@@ -70,6 +71,9 @@ var kinds = []string{"embedded", "postgres"}
 func onEachStore(t *testing.T, test func(w *world)) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
+			if kind == "postgres" {
+				testsize.Long(t)
+			}
 			w := newWorld(t, kind)
 			var err error
 			w.fence, _, err = w.store.Acquire(t.Context(), journal.Identity{Kind: "kb", Tenant: "acme", ID: "kb"}, journal.Claim{Node: "n"})

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/journal"
+	"granary.dev/granary/internal/testsize"
 )
 
 // childEnv makes the test binary the old owner: a process of its own, which
@@ -128,6 +129,9 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 	v := startCluster(t, s, "old", "new")
 	for name, claim := range map[string]journal.Claim{"alone": {Node: "new"}, "in a cluster": longPlaced(v, "new")} {
 		t.Run(name, func(t *testing.T) {
+			if claim.View == 0 {
+				testsize.Long(t)
+			}
 			id := journal.Identity{Kind: "kb", Tenant: "acme", ID: name}
 			f, _, err := s.Acquire(t.Context(), id, journal.Claim{Node: "old#1"})
 			check(t, err)

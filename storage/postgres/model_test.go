@@ -70,9 +70,9 @@ type history struct {
 func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
 	testsize.Large(t)
 	s := openPatient(t, shared.Database(t), patience, func(c *Config) { c.LeaseTTL = modelTTL })
-	const histories, steps = 30, 250
+	histories, steps := testsize.Of(30, 10), 250
 	seen := map[string]int{}
-	base := rand.Uint64()
+	base := testsize.Of(rand.Uint64(), 1) // few histories reach every outcome only with known seeds
 	for n := range histories {
 		seed := base + uint64(n)
 		check(t, root(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {

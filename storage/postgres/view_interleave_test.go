@@ -67,6 +67,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 			t.Logf("%d orders, by the old view in %d", len(all), byOld)
 		})
 		t.Run("found out without the lock: "+d.name, func(t *testing.T) {
+			testsize.Long(t)
 			s := openPatient(t, shared.Database(t), patience)
 			unlock(t, s, d.function)
 			broken := 0

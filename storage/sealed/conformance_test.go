@@ -80,7 +80,12 @@ var worlds = map[string]func(testing.TB) *world{"embedded": onFolder, "postgres"
 
 func onEach(t *testing.T, test func(t *testing.T, w *world)) {
 	for name, open := range worlds {
-		t.Run(name, func(t *testing.T) { test(t, open(t)) })
+		t.Run(name, func(t *testing.T) {
+			if name == "postgres" {
+				testsize.Long(t)
+			}
+			test(t, open(t))
+		})
 	}
 }
 

@@ -49,7 +49,7 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts whole nodes")
 	}
-	sequences, steps := testsize.Of(200, 3), testsize.Of(50, 30)
+	sequences, steps := testsize.Of(200, 2), testsize.Of(50, 30)
 	if *seeds > 0 {
 		sequences, steps = *seeds, 50
 	}

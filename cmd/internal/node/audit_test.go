@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -58,6 +59,7 @@ func recorded(t *testing.T, c granaryv1connect.AuditServiceClient, method string
 }
 
 func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 3)
 	const method = "granary.v1.TenantService/GetTenant"

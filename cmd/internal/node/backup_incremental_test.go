@@ -137,6 +137,7 @@ func TestO4_EveryKeptIncrementalBackupRestoresWhole(t *testing.T) {
 }
 
 func TestO4_ABackupAfterOnePercentChangedWritesAtMostFivePercent(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	for seed := range testsize.Of(2, 1) {
 		w, documents := newIncrementalWorld(t, seed), testsize.Of(1000, 200)

@@ -21,6 +21,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 )
@@ -216,6 +217,7 @@ func TestO1_KnowledgeBaseAndTenantRestoreIntoARunningServer(t *testing.T) {
 }
 
 func TestO1_TenantRestoresIntoAnotherClusterWithItsVectorsInQdrant(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	w := newBackupWorld(t)
 	s := w.start("", inQdrant(qdranttest.New(t, "").Addr()), func(c *node.Config) { c.Qdrant.Timeout = time.Minute })

@@ -14,6 +14,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/pgtest"
 )
@@ -353,6 +354,7 @@ func lateStatements(t *testing.T, c *nodetest.Cluster) {
 }
 
 func TestAnOutageOfTheDatabaseEvictsNobody_E5(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	own := newPostgres(t)
 	c := nodetest.StartCluster(t, own.Database(t), 3)

@@ -118,6 +118,7 @@ func inRounds(t *testing.T, c *nodetest.Cluster) map[int64]int {
 
 // No call may fail here, so this test does not share the processors with the package's other tests.
 func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
+	testsize.Long(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 3)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	l := load(c, false, n1, n2, n3)

@@ -33,6 +33,7 @@ import (
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	"granary.dev/granary/internal/s3/s3test"
+	"granary.dev/granary/internal/testsize"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/redistest"
@@ -178,6 +179,7 @@ func TestO4_DoctorNamesWrongSettingsAndMissingModels(t *testing.T) {
 }
 
 func TestO4_DoctorNamesTheProblemsOfACluster(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	ctx, bucket := t.Context(), s3test.Start(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 1, func(c *node.Config) { c.Bucket = bucketSettings(t, bucket) })

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -191,6 +192,7 @@ func TestADraftThatDoesNotFitAddsNothing_C3_B4(t *testing.T) {
 }
 
 func TestADraftOfOneNodeIsCommittedThroughTheOther_C3(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	web := nodetest.NewWeb(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, web.Allow)

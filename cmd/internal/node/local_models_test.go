@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/transformer"
 	"granary.dev/granary/internal/pipeline/transformer/transformertest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -111,6 +112,7 @@ func TestANodeDownloadsOnlyOnRequest_N4(t *testing.T) {
 }
 
 func TestAClusterEmbedsQueriesWhereTheyArriveAndReportsAMissingModel_N4(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	cache, id := cacheWithRecommended(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, func(cfg *node.Config) { cfg.ModelsDir = cache })

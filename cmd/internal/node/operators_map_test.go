@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -61,6 +62,7 @@ func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
 }
 
 func TestGenerationMovesOnTheMapWithItsKnowledgeBase_J1(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	door := c.Nodes[0]

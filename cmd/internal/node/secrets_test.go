@@ -18,6 +18,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/nodetest"
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
@@ -193,6 +194,7 @@ func dumpTables(t *testing.T, c *nodetest.Cluster) []byte {
 // I2: three nodes that start at once on an empty database share the secrets that they
 // make, and no table has them in plain.
 func TestI2_NodesKeepTheirSecretsSealedInTheDatabase(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 0)
 	var all sync.WaitGroup

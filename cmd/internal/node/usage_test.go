@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/nodetest"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/embeddedtest"
 )
@@ -26,6 +27,7 @@ func report(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.UsageFig
 // F2: calls, searches, users and documents are counted once each, on whatever node, also when a
 // node could not reach the store and was stopped before it could tell.
 func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
+	testsize.Long(t)
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	one, two := c.Nodes[0], c.Nodes[1]

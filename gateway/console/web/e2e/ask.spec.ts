@@ -50,7 +50,11 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
   await expect(page).toHaveURL(/documents\/canteen.md\?version=1&chunk=0&from=\d+&to=\d+/);
 });
 
-test("L5: several knowledge bases are searched with a recency boost, page by page", async ({ page, admin, open }) => {
+test("L5: several knowledge bases are searched with a recency boost, page by page @long", async ({
+  page,
+  admin,
+  open,
+}) => {
   await admin.kb("tickets", { "soup-2024.md": "The soup was cold." });
   await open("/kbs/handbook/search?q=soup&mode=keyword&also=tickets:0.1&recency=0.2&pagesize=2");
   await expect(page.getByRole("article")).toHaveCount(2);

@@ -255,7 +255,7 @@ test("L3: without an LLM the widget is a search box, which completes a word, and
   });
 });
 
-test("L3 M2: an end user's citation link opens that one document without signing in", async ({ page }) => {
+test("L3 M2: an end user's citation link opens that one document without signing in @long", async ({ page }) => {
   const scope = { knowledgeBases: ["handbook"], user: "ada", groups: ["finance"], filter: 'name : "*.*"' };
   const { token } = await owner.call("AccessService/CreateScopedToken", { scope });
   model.answer = (prompt) => [cite(prompt, limits.finance)];

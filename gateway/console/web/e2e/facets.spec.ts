@@ -1,6 +1,6 @@
 import { expect, test } from "./harness";
 
-test("L5: facets narrow the list, and a query gets suggestions", async ({ page, admin, open }) => {
+test("L5: facets narrow the list, and a query gets suggestions @long", async ({ page, admin, open }) => {
   await admin.kb("handbook", { "canteen.md": "# Canteen\n\nSoup on Fridays.", "travel.txt": "Trains are paid back." });
   await open("/kbs/handbook/documents");
   await page.getByRole("button", { name: "Show facets" }).click();

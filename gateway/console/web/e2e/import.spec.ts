@@ -10,7 +10,7 @@ const workbook = {
     <row r="4"><c r="B4"><v>7</v></c><c s="1"><v>46447</v></c></row></worksheet>`,
 };
 
-test("N5: a table is imported as records, or added whole", async ({ page, open, admin }) => {
+test("N5: a table is imported as records, or added whole @long", async ({ page, open, admin }) => {
   const dialog = page.getByRole("dialog");
   const click = (name: string) => dialog.getByRole("button", { name, exact: true }).click();
   const choose = (name: string, data: string | Uint8Array) =>

@@ -40,7 +40,9 @@ async function untilTokenEnds(page: Page): Promise<void> {
     .toBe(401);
 }
 
-test("J1: issuers sign in a member and an operator, at the address asked for, and out again", async ({ page }) => {
+test("J1: issuers sign in a member and an operator, at the address asked for, and out again @long", async ({
+  page,
+}) => {
   await page.goto(question());
   await expect(page.getByRole("button", { name: "Operators: continue with Ops" })).toBeVisible();
   await looksRight(page, "signin-issuers");

@@ -59,7 +59,7 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions @
   await expect(page.getByRole("link", { name: "Unanswered" })).toBeHidden();
 });
 
-test("C6 J1: feedback becomes test questions, which are edited and deleted", async ({ page, admin, open }) => {
+test("C6 J1: feedback becomes test questions, which are edited and deleted @long", async ({ page, admin, open }) => {
   await admin.kb(knowledgeBase, documents);
   await say(admin, { query: "Where do bikes go?", document: "parking.txt", chunk: 0, kind: "FEEDBACK_KIND_RIGHT" });
   await say(admin, { query: markup, comment: markup, document: "hours.txt", rating: 4 });

@@ -48,7 +48,7 @@ test("J1: a server without a terminal shows no secret, and its tokens' files sig
   await expect(page.getByRole("heading", { name: "Cluster", level: 1 })).toBeVisible();
 });
 
-test("J1: an API key signs in until it is revoked", async ({ page, server, admin }) => {
+test("J1: an API key signs in until it is revoked @long", async ({ page, server, admin }) => {
   const { apiKey, secret } = await admin.call("AccessService/CreateApiKey", { grants: [{ role: "viewer" }] });
   await page.goto(`${server.url}/console/kbs`);
   await page.getByLabel("Token or API key").fill(secret);

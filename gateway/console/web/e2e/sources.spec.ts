@@ -3,7 +3,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, looksRight, Server, test } from "./harness";
 
-test("K6: a connector is tested, added, synced and deleted, and its failed items are shown", async ({ page, open }) => {
+test("K6: a connector is tested, added, synced and deleted, and its failed items are shown @long", async ({
+  page,
+  open,
+}) => {
   const site = createServer(({ url = "", headers }, answer) => {
     const pages: Record<string, string> = {
       "/sitemap.txt": `http://${headers.host}/soup\nhttp://${headers.host}/broken\n`,

@@ -77,6 +77,7 @@ func cosineNorm(v []float32) float64 {
 // testdata/f32.bin is what the float32 weights give for the lines of texts.txt;
 // the converter that NOTICE names made it.
 func TestQuantisedModelStaysCloseToFloat32(t *testing.T) {
+	testsize.Long(t)
 	texts, err := os.ReadFile("testdata/texts.txt")
 	if err != nil {
 		t.Fatal(err)
