@@ -44,6 +44,8 @@ var exceptions = []exception{
 	{"= '' OR ", `^\w+ filters (\(*\$\d = ''::text\) OR \(\w+ = \$\d\)+( AND )?)+$`},
 	// Operators ask for these totals.
 	{"count(*), sum(size)", `^objects is read in full`},
+	// The caller has just listed these rows, the parts of one snapshot. Deleting by ctid would miss a part that is being reencrypted.
+	{"DELETE FROM snapshots", `^snapshots filters \(id = ANY \(\$13\)\)$`},
 	// The hourly garbage collection reads a row for each MiB of snapshots.
 	{"AND p.written <", `^index_parts is read in full`},
 }
