@@ -133,7 +133,7 @@ func awaitGone(t *testing.T, pids map[string]int) {
 func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testing.T) {
 	testsize.Long(t)
 	sideBySide(t)
-	postgresTemplate.Copy(t) // skips the test without PostgreSQL
+	postgresTemplate.Copy(t)                        // skips the test without PostgreSQL
 	base, err := os.MkdirTemp("", "granary-local-") // PostgreSQL's account may have to enter it
 	if err != nil {
 		t.Fatal(err)
