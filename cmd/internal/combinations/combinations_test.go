@@ -38,8 +38,8 @@ func isLeftOut(name string) bool {
 	return *without != "" && regexp.MustCompile(*without).MatchString(name)
 }
 
-// concurrency is the number of sequences that run on a store at a time.
-const concurrency = 3
+// concurrency is the number of sequences that run on a store at a time. Those on PostgreSQL mostly wait.
+var concurrency = map[string]int{"embedded": 3, "postgres": 7}
 
 var pg = pgtest.New(pgtest.Options{TCP: true, Migrate: nodetest.Prepare})
 
@@ -62,7 +62,7 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 			var delivered sync.Map
 			var finished atomic.Int32
 			var group errgroup.Group // subtests that call t.Parallel keep their nodes in memory until all have ended
-			group.SetLimit(concurrency)
+			group.SetLimit(concurrency[store])
 			for seed := 1; seed <= sequences; seed++ {
 				group.Go(func() error {
 					t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
