@@ -46,15 +46,15 @@ func writeConfig(t *testing.T, text string) string {
 }
 
 // hostileSet is everything thrown at the server.
-func hostileSet(t *testing.T, short bool) []hostile {
+func hostileSet(t *testing.T) []hostile {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 2))
 	all := slices.Concat(damaged(r, testsize.Of(4, 1)), wrongTypes(), evilPDFs())
-	if short { // these two may use up a parser's CPU time; the tests of parsers have their own large inputs
-		all = slices.DeleteFunc(all, func(h hostile) bool { return h.name == "flate.pdf" || h.name == "form-self.pdf" })
-	} else {
+	if testsize.Of(true, false) {
 		all = slices.Concat(all, bombs(), deep(), baits(100_000), longLines())
+	} else { // these two may use up a parser's CPU time; the tests of parsers have their own large inputs
+		all = slices.DeleteFunc(all, func(h hostile) bool { return h.name == "flate.pdf" || h.name == "form-self.pdf" })
 	}
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all
@@ -139,7 +139,7 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 	s = start(t, data, s.addr, "--config", writeConfig(t, hostileConfig))
 	c = s.clients()
 	checkGood(t, c, before)
-	set := hostileSet(t, testsize.Of(false, true))
+	set := hostileSet(t)
 
 	m := s.meter()
 	p := s.probe(before)

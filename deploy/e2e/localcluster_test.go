@@ -21,6 +21,7 @@ import (
 
 	"granary.dev/granary/internal/porttest"
 	"granary.dev/granary/internal/testsize"
+	"granary.dev/granary/storage/pgtest"
 )
 
 // local is a run of what `make cluster` runs.
@@ -133,7 +134,7 @@ func awaitGone(t *testing.T, pids map[string]int) {
 func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testing.T) {
 	testsize.Long(t)
 	sideBySide(t)
-	postgresTemplate.Copy(t)                        // skips the test without PostgreSQL
+	pgtest.Require(t)
 	base, err := os.MkdirTemp("", "granary-local-") // PostgreSQL's account may have to enter it
 	if err != nil {
 		t.Fatal(err)

@@ -81,6 +81,13 @@ func (h *Harness) Server(t testing.TB) *Server {
 	return h.server
 }
 
+// Require ends a test as [SkipWithout] does, unless PostgreSQL is installed or can be.
+func Require(t testing.TB) {
+	t.Helper()
+	_, err := findBinaries(t.Context())
+	SkipWithout(t, err)
+}
+
 // SkipWithout ends a test that has no server: skipped, loudly, when none is
 // installed and none is required; failed otherwise.
 func SkipWithout(t testing.TB, err error) {

@@ -12,7 +12,7 @@ import (
 )
 
 // Template is the data folder of an empty server, for tests that each need a server of their own.
-// Copying it costs a tenth of initdb. The copies share a password and a system identifier.
+// Copying it is cheaper than initdb. The copies share a password and a system identifier.
 // The zero value is ready for concurrent use. Close it after the tests.
 type Template struct {
 	once sync.Once
