@@ -19,6 +19,7 @@ import (
 // Standby starts an asynchronous streaming replica of a server that listens on TCP. Stop it when done.
 func (s *Server) Standby(ctx context.Context) (*Server, error) {
 	standby := &Server{bin: s.bin, password: s.password, tcp: true, opts: s.opts, as: s.as}
+	standby.opts.Home = "" // its folder is temporary, so Stop removes it
 	var err error
 	if standby.root, err = os.MkdirTemp(s.opts.Dir, "granary-pg-"); err != nil {
 		return nil, fmt.Errorf("pgtest: %w", err)
