@@ -175,16 +175,17 @@ run go -C cmd/granary-autoscaler test "${flags[@]}" ./...
 all=$(packages ./cmd/internal/{combinations,node} ./cluster/gossip ./storage/postgres ./cmd/granary ./actors ./...)
 
 # The race detector makes a test five times slower. The long tier pays that for all packages except those that
-# start no goroutine. The default tier runs the concurrent packages only with it. It repeats with it the tests of
-# cluster, some of which measure memory, and the concurrent tests of grains, the index and the embedded store.
+# start no goroutine. The default tier runs the concurrent packages only with it. It repeats with it the concurrent
+# tests of grains, the index and the embedded store. The tests of P1 and P5 measure memory, so they run without it.
 if [ -n "${GRANARY_TEST_LONG:-}" ]; then
 	sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
 	run go test "${flags[@]}" $all
 	run env "${race[@]}" "${flags[@]}" $(grep -vE "$sequential" <<<"$all")
 else
-	concurrent='/(cluster/transport|actors/(grain|ingest|ratelimit|sched|supervise|webhook)|gateway/(audit|auth|caller)|internal/(breaker|cache))$'
+	concurrent='/(granary/cluster|cluster/transport|actors/(grain|ingest|ratelimit|sched|supervise|webhook)|gateway/(audit|auth|caller)|internal/(breaker|cache))$'
 	run go test "${flags[@]}" $(grep -vE "$concurrent" <<<"$all")
-	run env "${race[@]}" "${flags[@]}" ./cluster $(grep -E "$concurrent" <<<"$all")
+	run go test "${flags[@]}" -run '_P[15]$' ./cluster
+	run env "${race[@]}" "${flags[@]}" $(grep -E "$concurrent" <<<"$all")
 	run env "${race[@]}" "${flags[@]}" -run 'AtOnce|Concurren|Conformance/Concurrency|Parallel|While|_(A1|E5)' ./actors ./internal/search ./storage/embedded
 fi
 wait "$beside" || failed=1
