@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	goclient "granary.dev/granary/client"
+	"granary.dev/granary/internal/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -41,7 +42,8 @@ func TestThePythonClient_L2(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.dir = tests
-	u.program(t, at(home), "python3", "-m", "unittest", "discover", "--start-directory", "tests", "--top-level-directory", ".")
+	pattern := testsize.Of("*test_*.py", "test_*.py") // long_test_retrievers.py spends seconds importing its frameworks
+	u.program(t, at(home), "python3", "-m", "unittest", "discover", "--start-directory", "tests", "--top-level-directory", ".", "--pattern", pattern)
 }
 
 func TestTheTypeScriptClient_L2(t *testing.T) {

@@ -57,8 +57,9 @@ func (m *member) hasLogged(text string) bool {
 func TestFailoverToALaggingStandbyLosesNothingElse_O2(t *testing.T) {
 	rounds := *rewindFailovers
 	if rounds == 0 {
+		testsize.Long(t)
 		t.Parallel()
-		rounds = testsize.Of(2, 1)
+		rounds = 2
 	}
 	seed := max(*chaosSeed, 1)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: seed, standby: true, config: withoutExtras})
