@@ -154,7 +154,7 @@ func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
 // Whatever the shards lack or have outdated, a load gives the current documents, and no shard has erased text.
 func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(testsize.Of(20, 1)) {
+	for seed := range uint64(testsize.Of(20, 2)) {
 		bubble(t, setup{children: 4, slots: 8, largeIndex: 16, waker: true}, func(t *testing.T, w *world) {
 			c, r := w.created("notes"), rand.New(rand.NewPCG(seed, 0))
 			c.queueNotes(w, 0, 70)()
