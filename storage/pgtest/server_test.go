@@ -98,6 +98,20 @@ func TestServerWithAHomeFindsItsDataAgain(t *testing.T) {
 	}
 }
 
+func TestStandbyOfAServerWithAHomeLeavesNoFolder(t *testing.T) {
+	primary := start(t, Options{TCP: true, Home: filepath.Join(openTempDir(t), "home")})
+	standby, err := primary.Standby(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := standby.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(standby.root); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%s after the stop: %v", standby.root, err)
+	}
+}
+
 // openTempDir is a temporary folder that the server's account can enter.
 func openTempDir(t *testing.T) string {
 	t.Helper()
